@@ -72,7 +72,7 @@
       - DeleteTopicTest#testResumeDeleteTopicWithRecoveredFollower[2]
 
 - kind: difference
-  reason: The test counts every `.deleted` file as a segment, and so also the empty file that records a leader epoch (decision 0033).
+  reason: The test counts every `.deleted` file as a segment, and so also the empty file that records a leader epoch (`docs/decisions/durability.md#damage-that-recovery-finds`).
   fails_with:
     "timed out waiting for removing deleted log segment":
       - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention

@@ -194,7 +194,7 @@ codes! {
         "authorizer.zookeeper.url differs between nodes. The quorum would copy and update ACLs other than those \
          that the brokers enforce.",
         "Set the same hosts and path on every broker and controller, and restart the nodes that you changed.";
-    pub WAY_CLOSED 416 Block, "nodes that cannot make a connection that the migration needs",
+    pub CONNECTION_FAILS 416 Block, "nodes that cannot make a connection that the migration needs",
         "Each node tested its connections with its own keystore, truststore and credentials. Brokers must reach the \
          controllers. Controllers must reach the brokers, each other and the ZooKeeper that holds this cluster.",
         "See the reason shown for each connection. Brokers need controller.listener.names and controllers need \

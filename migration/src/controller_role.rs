@@ -1,6 +1,6 @@
 //! Running brokers as the voters: what `kedge migrate prepare` and `kedge migrate dismiss` ask of them, and the checks. Pure.
 //!
-//! `docs/decisions/0026-controllers-on-the-brokers.md` explains the rules.
+//! `docs/decisions/controllers-on-brokers.md` explains the rules.
 
 use std::collections::BTreeMap;
 

@@ -44,7 +44,7 @@ impl FileSecurity {
 
 /// A connection that a node has tested, and that has failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ClosedWay {
+pub struct FailedConnection {
     /// Such as `controller 3000`.
     pub to: String,
     /// The error that the node got, or what is wrong with the other's certificate.
@@ -61,9 +61,9 @@ pub struct Files {
     /// Of controllers.
     pub controllers: BTreeMap<BrokerId, FileSecurity>,
     /// The connections that fail for each broker, with the keystores and passwords of its file.
-    pub closed_to_brokers: BTreeMap<BrokerId, Vec<ClosedWay>>,
+    pub closed_to_brokers: BTreeMap<BrokerId, Vec<FailedConnection>>,
     /// The same for each controller.
-    pub closed_to_controllers: BTreeMap<BrokerId, Vec<ClosedWay>>,
+    pub closed_to_controllers: BTreeMap<BrokerId, Vec<FailedConnection>>,
     /// Nodes that were asked and did not answer, each with what is unchecked.
     pub unchecked: Vec<String>,
 }
@@ -119,13 +119,15 @@ pub(crate) fn check(files: &Files, problems: &mut Vec<Problem>) {
     problems.push(Problem::new(codes::ZNODES_OPEN, open.map(|(id, _)| format!("controller {id}"))));
 
     let (mut refused, mut closed) = (Vec::new(), Vec::new());
-    for (role, ways) in [("broker", &files.closed_to_brokers), ("controller", &files.closed_to_controllers)] {
-        for (id, way) in ways.iter().flat_map(|(id, ways)| ways.iter().map(move |way| (id, way))) {
-            let places = if role == "broker" && way.is_denied { &mut refused } else { &mut closed };
-            places.push(format!("{role} {id} at {} ({})", way.to, way.why));
+    for (role, connections) in [("broker", &files.closed_to_brokers), ("controller", &files.closed_to_controllers)] {
+        for (id, connection) in
+            connections.iter().flat_map(|(id, connections)| connections.iter().map(move |connection| (id, connection)))
+        {
+            let places = if role == "broker" && connection.is_denied { &mut refused } else { &mut closed };
+            places.push(format!("{role} {id} at {} ({})", connection.to, connection.why));
         }
     }
-    problems.extend([Problem::new(codes::BROKERS_REFUSED, refused), Problem::new(codes::WAY_CLOSED, closed)]);
+    problems.extend([Problem::new(codes::BROKERS_REFUSED, refused), Problem::new(codes::CONNECTION_FAILS, closed)]);
 
     let keys: BTreeSet<&String> = files.all().flat_map(|(_, files)| files.secrets.keys()).collect();
     let secrets = keys.into_iter().flat_map(|key| {
@@ -236,11 +238,12 @@ pub(crate) mod tests {
         controller.secrets.clear();
         controller.acl_place = Some("zk:2181/acls".to_owned());
         files.controllers.insert(3000, controller);
-        let way =
-            |to: &str, why: &str, is_denied| vec![ClosedWay { to: to.to_owned(), why: why.to_owned(), is_denied }];
-        files.closed_to_brokers.insert(1, way("controller 3000", "User:broker needs [ClusterAction]", true));
-        files.closed_to_brokers.insert(2, way("controller 3000", "its certificate is not trusted", false));
-        files.closed_to_controllers.insert(3000, way("broker 1", "User:ctl needs [ClusterAction]", true));
+        let connection = |to: &str, why: &str, is_denied| {
+            vec![FailedConnection { to: to.to_owned(), why: why.to_owned(), is_denied }]
+        };
+        files.closed_to_brokers.insert(1, connection("controller 3000", "User:broker needs [ClusterAction]", true));
+        files.closed_to_brokers.insert(2, connection("controller 3000", "its certificate is not trusted", false));
+        files.closed_to_controllers.insert(3000, connection("broker 1", "User:ctl needs [ClusterAction]", true));
         files
     }
 

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_balance::report::{Ask, Told};
+use kedge_balance::report::{BalanceRequest, BalanceResponse};
 use kedge_metadata_state::{
     BrokerId,
     acl::Operation,
@@ -21,7 +21,7 @@ use crate::{
     codes,
     controller_role::{RoleCommand, RoleFacts},
     decide::{BrokerStatus, Command},
-    files::{ClosedWay, FileSecurity},
+    files::{FailedConnection, FileSecurity},
     guard_rails::PartitionHealth,
     handover::{
         BrokerFacts, ClusterFacts,
@@ -41,9 +41,9 @@ pub enum NodeRequest {
     /// A broker: the clients that use API versions which Apache Kafka 4 has dropped.
     Census,
     /// Any node: connect and authenticate to others as in a migration, and report the failures.
-    Try(Ways),
+    Try(ConnectionTests),
     /// A ZooKeeper-mode broker: take the migration settings, and register with the quorum.
-    Arm(ArmCommand),
+    Arm(SettingsCommand),
     /// A ZooKeeper-mode broker: take the controller role in its own process, or give it up.
     ControllerRole(RoleCommand),
     /// The successor in a rollback (Back1): read ZooKeeper now, so that the takeover is faster.
@@ -84,7 +84,7 @@ pub enum NodeRequest {
     /// The active controller: compare ZooKeeper with the quorum, through the second reader.
     Verify,
     /// The active controller, in either mode: the status and the commands of automatic rebalancing.
-    Balance(Ask),
+    Balance(BalanceRequest),
     /// The active controller: what in the cluster's metadata would break under Apache Kafka 4.
     HandoverCluster,
     /// A broker: what on its disks, in its properties and among its clients would break under Apache Kafka 4.
@@ -104,10 +104,12 @@ pub enum NodeRequest {
 
 impl NodeRequest {
     /// The permissions on the cluster, of which the sender needs one.
-    pub fn rights(&self) -> &'static [Operation] {
+    pub fn permissions(&self) -> &'static [Operation] {
         match self {
             // A node asks for the status to show it on its dashboard.
-            NodeRequest::Describe | NodeRequest::Status | NodeRequest::Balance(Ask::Traffic | Ask::Logs) => {
+            NodeRequest::Describe
+            | NodeRequest::Status
+            | NodeRequest::Balance(BalanceRequest::Traffic | BalanceRequest::Logs) => {
                 &[Operation::ClusterAction, Operation::Describe]
             }
             NodeRequest::ReadAhead
@@ -119,13 +121,13 @@ impl NodeRequest {
             | NodeRequest::HandoverCluster
             | NodeRequest::HandoverBroker
             | NodeRequest::HandoverVoter
-            | NodeRequest::Balance(Ask::Status | Ask::Plan { .. }) => &[Operation::Describe],
+            | NodeRequest::Balance(BalanceRequest::Status | BalanceRequest::Plan { .. }) => &[Operation::Describe],
             // A preview reveals details of every node, so it needs the same permission as the command.
             NodeRequest::Arm(_)
             | NodeRequest::ControllerRole(_)
             | NodeRequest::Command { .. }
             | NodeRequest::HandoverCommand { .. }
-            | NodeRequest::Balance(Ask::Start { .. } | Ask::Stop { .. }) => &[Operation::Alter],
+            | NodeRequest::Balance(BalanceRequest::Start { .. } | BalanceRequest::Stop { .. }) => &[Operation::Alter],
         }
     }
 }
@@ -150,7 +152,7 @@ pub struct OldClient {
 
 /// The migration settings for a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArmCommand {
+pub struct SettingsCommand {
     /// The cluster meant.
     pub cluster_id: String,
     /// `controller.quorum.voters`.
@@ -162,7 +164,7 @@ pub struct ArmCommand {
 
 /// The connections that a node has to test.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ways {
+pub struct ConnectionTests {
     /// Controllers, with their addresses. A node that knows the voters takes its own.
     pub controllers: BTreeMap<BrokerId, String>,
     /// Brokers, with their addresses; for a controller.
@@ -171,7 +173,7 @@ pub struct Ways {
     pub zookeeper: bool,
 }
 
-impl Ways {
+impl ConnectionTests {
     /// The controllers to test for a node that knows these voters. It sends its password to no others.
     pub fn controllers_among(&self, voters: &BTreeMap<BrokerId, String>) -> BTreeMap<BrokerId, String> {
         let mut known = if voters.is_empty() { &self.controllers } else { voters }.clone();
@@ -194,7 +196,7 @@ pub enum NodeReply {
     /// To [`NodeRequest::Try`].
     Tried {
         /// The connections that have failed.
-        closed: Vec<ClosedWay>,
+        closed: Vec<FailedConnection>,
     },
     /// To [`NodeRequest::ControllerRole`].
     ControllerRole(RoleFacts),
@@ -218,7 +220,7 @@ pub enum NodeReply {
         proof: Box<Proof>,
     },
     /// To [`NodeRequest::Balance`].
-    Balance(Told),
+    Balance(BalanceResponse),
     /// To [`NodeRequest::HandoverCluster`].
     HandoverCluster(ClusterFacts),
     /// To [`NodeRequest::HandoverBroker`].
@@ -555,7 +557,7 @@ mod tests {
     /// Maps with integer keys must survive both ways, whatever carries them.
     #[test]
     fn requests_and_answers_survive_the_wire() {
-        let arm = NodeRequest::Arm(ArmCommand {
+        let arm = NodeRequest::Arm(SettingsCommand {
             cluster_id: "c".to_owned(),
             voters: BTreeMap::from([(3000, "a:1".to_owned())]),
             is_on_brokers: true,

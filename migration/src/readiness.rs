@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
 use kedge_metadata_store::{BadContent, Progress};
-pub use kedge_metadata_store::{MigrationZnode, Uncarried};
+pub use kedge_metadata_store::{MigrationZnode, NotCopied};
 
 use crate::{
     apache_brokers::{self, ApacheFindings},
@@ -89,7 +89,7 @@ pub struct Findings {
     /// Partitions whose ISR is not full, with the replicas that are not in it, or that have no leader, with those that could lead.
     pub under_replicated: Vec<(String, Vec<BrokerId>)>,
     /// What cannot be migrated.
-    pub uncarried: Uncarried,
+    pub uncarried: NotCopied,
     /// The settings that are only in the nodes' own files.
     pub files: Files,
     /// Offsets below `/consumers`, by group; only preflight looks.
@@ -260,14 +260,14 @@ fn quorum(findings: &Findings, problems: &mut Vec<Problem>) {
 }
 
 /// The problems that keep the metadata which was read from ZooKeeper from being copied.
-pub fn check_listed(uncarried: &Uncarried, topics_without_id: &[String]) -> Vec<Problem> {
+pub fn check_listed(uncarried: &NotCopied, topics_without_id: &[String]) -> Vec<Problem> {
     let mut problems = vec![Problem::new(codes::TOPIC_WITHOUT_ID, topics_without_id.iter().cloned())];
     carry(uncarried, &mut problems);
     problems.retain(|problem| problem.count > 0);
     problems
 }
 
-fn carry(uncarried: &Uncarried, problems: &mut Vec<Problem>) {
+fn carry(uncarried: &NotCopied, problems: &mut Vec<Problem>) {
     problems.push(Problem::new(codes::CARRY_DELETIONS, uncarried.deletions.iter().cloned()));
     problems.push(Problem::new(codes::PASSWORDS_UNREADABLE, uncarried.encoded_configs.iter().cloned()));
 }
@@ -500,9 +500,9 @@ pub(crate) mod tests {
         );
     }
 
-    fn uncarried() -> Uncarried {
-        let passwords = [Uncarried::password("1", "a.password"), Uncarried::password("<default>", "b.password")];
-        Uncarried { deletions: ["gone".to_owned()].into(), encoded_configs: passwords.into() }
+    fn uncarried() -> NotCopied {
+        let passwords = [NotCopied::password("1", "a.password"), NotCopied::password("<default>", "b.password")];
+        NotCopied { deletions: ["gone".to_owned()].into(), encoded_configs: passwords.into() }
     }
 
     #[test]

@@ -107,7 +107,7 @@ use DriverState::*;
 
 /// The allowed transitions. A deposition leads to [`Standby`] from any state, and is not listed. The rows of
 /// [`Standby`] and [`Settling`] have the states that [`resumed`] returns.
-pub const MOVES: &[(DriverState, &[DriverState])] = &[
+pub const TRANSITIONS: &[(DriverState, &[DriverState])] = &[
     (Prepared, &[Joining, Settling]),
     (Joining, &[Staging, Ending, Settling]),
     (Staging, &[Joining, Starting, Ending]),
@@ -144,8 +144,8 @@ impl DriverState {
     /// Checks a transition, and returns the next state. An illegal one panics, because continuing could lead to two
     /// active controllers.
     #[must_use]
-    pub fn move_to(self, next: DriverState) -> DriverState {
-        let allowed = MOVES.iter().find(|(from, _)| *from == self).expect("every state is in the table").1;
+    pub fn transition_to(self, next: DriverState) -> DriverState {
+        let allowed = TRANSITIONS.iter().find(|(from, _)| *from == self).expect("every state is in the table").1;
         assert!(next == Standby || allowed.contains(&next), "the driver may not go from {self:?} to {next:?}");
         next
     }
@@ -392,9 +392,9 @@ mod tests {
 
     #[test]
     fn every_state_can_be_reached_and_is_in_the_table_once() {
-        for (state, _) in MOVES {
-            assert_eq!(MOVES.iter().filter(|(from, _)| from == state).count(), 1, "{state:?}");
-            let is_reached = *state == Standby || MOVES.iter().any(|(_, to)| to.contains(state));
+        for (state, _) in TRANSITIONS {
+            assert_eq!(TRANSITIONS.iter().filter(|(from, _)| from == state).count(), 1, "{state:?}");
+            let is_reached = *state == Standby || TRANSITIONS.iter().any(|(_, to)| to.contains(state));
             assert!(is_reached, "{state:?}");
         }
     }
@@ -409,7 +409,7 @@ mod tests {
         for zk_state in states {
             for phase in &phases {
                 if let Some(state) = resumed_in(*phase, zk_state) {
-                    assert_eq!(Standby.move_to(state), state);
+                    assert_eq!(Standby.transition_to(state), state);
                     shown.push_str(&format!("{zk_state:?} {phase:?} -> {state:?}\n"));
                 }
             }
@@ -431,7 +431,7 @@ mod tests {
     #[test]
     #[should_panic(expected = "may not go from Final to Seizing")]
     fn an_illegal_transition_panics() {
-        let _ = Final.move_to(Seizing);
+        let _ = Final.transition_to(Seizing);
     }
 
     #[test]
@@ -447,6 +447,6 @@ mod tests {
 
     #[test]
     fn from_any_state_deposition_leads_to_standby() {
-        assert!(MOVES.iter().all(|(state, _)| state.move_to(Standby) == Standby));
+        assert!(TRANSITIONS.iter().all(|(state, _)| state.transition_to(Standby) == Standby));
     }
 }

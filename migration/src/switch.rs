@@ -43,7 +43,7 @@ use crate::{codes, readiness::Problem};
 
 /// Who is the controller according to ZooKeeper.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TreeRule {
+pub enum ControllerHolder {
     /// `/controller` is absent.
     Nobody,
     /// A broker holds `/controller`.
@@ -52,13 +52,13 @@ pub enum TreeRule {
     Quorum,
 }
 
-impl TreeRule {
+impl ControllerHolder {
     /// Reads it from `/controller`.
-    pub fn of(controller: &ControllerZnode) -> TreeRule {
+    pub fn of(controller: &ControllerZnode) -> ControllerHolder {
         match controller.controller_id {
-            None => TreeRule::Nobody,
-            Some(_) if controller.kraft_controller_epoch >= 0 => TreeRule::Quorum,
-            Some(_) => TreeRule::Broker,
+            None => ControllerHolder::Nobody,
+            Some(_) if controller.kraft_controller_epoch >= 0 => ControllerHolder::Quorum,
+            Some(_) => ControllerHolder::Broker,
         }
     }
 }
@@ -73,7 +73,7 @@ pub struct BootEvidence {
     /// Its source file says that the migration was finalized, and it has not learned of an undo since.
     pub saw_finalization: bool,
     /// `/controller`; none while ZooKeeper cannot be reached.
-    pub tree: Option<TreeRule>,
+    pub tree: Option<ControllerHolder>,
     /// ZkMigrationState at the end of the metadata log; none while no voter answers.
     pub log: Option<ZkMigrationState>,
 }
@@ -91,7 +91,7 @@ pub enum Boot {
     Refuse(&'static str),
 }
 
-/// The boot rule, which the module explains (`docs/decisions/0005-the-boot-rule.md`).
+/// The boot rule, which the module explains (`docs/decisions/boot-rule.md`).
 pub fn boot(evidence: BootEvidence) -> Boot {
     match choose_source(evidence) {
         Boot::ZooKeeper if evidence.saw_finalization => Boot::Refuse(
@@ -111,18 +111,22 @@ fn choose_source(evidence: BootEvidence) -> Boot {
     match (evidence.tree, evidence.log) {
         // Only the metadata log can say that a rollback has happened. Here `/controller` was deleted or taken without
         // one, and running brokers stay on the log too.
-        (Some(TreeRule::Broker | TreeRule::Nobody), _) if evidence.followed_log && is_log_in_control => Boot::Log,
-        (Some(TreeRule::Broker | TreeRule::Nobody), _) if is_log_in_control => {
+        (Some(ControllerHolder::Broker | ControllerHolder::Nobody), _)
+            if evidence.followed_log && is_log_in_control =>
+        {
+            Boot::Log
+        }
+        (Some(ControllerHolder::Broker | ControllerHolder::Nobody), _) if is_log_in_control => {
             Boot::Wait("the metadata log shows the KRaft quorum in control, but /controller in ZooKeeper does not")
         }
-        (Some(TreeRule::Broker), _) => Boot::ZooKeeper,
-        (Some(TreeRule::Nobody), None) if evidence.followed_log => Boot::Wait(
+        (Some(ControllerHolder::Broker), _) => Boot::ZooKeeper,
+        (Some(ControllerHolder::Nobody), None) if evidence.followed_log => Boot::Wait(
             "this broker last used the metadata log, no KRaft controller answers, and ZooKeeper has no controller. \
              Start the controllers and run kedge migrate rollback. If their data is lost, \
              see \"The quorum is lost\" in the runbook",
         ),
-        (Some(TreeRule::Nobody), _) => Boot::ZooKeeper,
-        (Some(TreeRule::Quorum), _) if !evidence.is_armed => Boot::Wait(
+        (Some(ControllerHolder::Nobody), _) => Boot::ZooKeeper,
+        (Some(ControllerHolder::Quorum), _) if !evidence.is_armed => Boot::Wait(
             "a KRaft quorum controls this cluster, but this broker does not know its voters. If the controllers run \
              on the brokers, start those, or see docs/recovery.md if most of them have lost their disks. Otherwise set \
              controller.quorum.voters, \
@@ -130,13 +134,13 @@ fn choose_source(evidence: BootEvidence) -> Boot {
              listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT \
              and zookeeper.metadata.migration.enable=true in its properties file, and restart it",
         ),
-        (Some(TreeRule::Quorum), None) => Boot::Wait(
+        (Some(ControllerHolder::Quorum), None) => Boot::Wait(
             "a KRaft quorum controls this cluster, but none of its controllers answers. Start the controllers. \
              If their data is lost, see \"The quorum is lost\" in the runbook",
         ),
-        (Some(TreeRule::Quorum), Some(_)) if is_log_in_control => Boot::Log,
+        (Some(ControllerHolder::Quorum), Some(_)) if is_log_in_control => Boot::Log,
         // The copy, or the last step of a rollback, is under way.
-        (Some(TreeRule::Quorum), Some(_)) => Boot::ZooKeeper,
+        (Some(ControllerHolder::Quorum), Some(_)) => Boot::ZooKeeper,
         (None, Some(_)) if evidence.followed_log && is_log_in_control => Boot::Log,
         (None, Some(_)) if evidence.followed_log => {
             Boot::Wait("ZooKeeper cannot be reached, and the cluster has been rolled back to ZooKeeper")
@@ -241,7 +245,7 @@ mod tests {
     #[test]
     fn a_node_boots_by_evidence_and_never_by_guess() {
         use Boot::{Log, Wait, ZooKeeper};
-        use TreeRule::{Broker, Nobody, Quorum};
+        use ControllerHolder::{Broker, Nobody, Quorum};
         use ZkMigrationState as Z;
         let boots = |tree, log, followed_log| {
             let found = boot(BootEvidence { is_armed: true, followed_log, saw_finalization: false, tree, log });
@@ -291,13 +295,15 @@ mod tests {
         use ZkMigrationState as Z;
         let evidence =
             |tree, log| BootEvidence { is_armed: true, followed_log: true, saw_finalization: true, tree, log };
-        for tree in [None, Some(TreeRule::Nobody), Some(TreeRule::Broker), Some(TreeRule::Quorum)] {
+        for tree in
+            [None, Some(ControllerHolder::Nobody), Some(ControllerHolder::Broker), Some(ControllerHolder::Quorum)]
+        {
             for log in [None, Some(Z::None), Some(Z::PreMigration), Some(Z::Migration)] {
                 assert_ne!(boot(evidence(tree, log)), Boot::ZooKeeper, "{tree:?}, {log:?}");
             }
             assert_eq!(boot(evidence(tree, Some(Z::PostMigration))), Boot::Log);
         }
-        assert!(matches!(boot(evidence(Some(TreeRule::Broker), None)), Boot::Refuse(_)));
+        assert!(matches!(boot(evidence(Some(ControllerHolder::Broker), None)), Boot::Refuse(_)));
     }
 
     #[test]

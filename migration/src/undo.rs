@@ -1,7 +1,7 @@
 //! What `kedge migrate undo` requires, and what it warns of. Pure.
 //!
 //! An undo returns a finalized cluster to dual-write mode, in its former ZooKeeper or in an empty one. During
-//! dual-write, it replaces a ZooKeeper whose data is lost. See `docs/decisions/0025-undo-after-finalize.md`.
+//! dual-write, it replaces a ZooKeeper whose data is lost. See `docs/decisions/undo.md`.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! Compares the metadata in ZooKeeper with the quorum's. Pure.
 //!
-//! ZooKeeper's comes as a [`TreeSummary`], read and decoded by other code than the store's (`metadata/tree-reader`),
+//! ZooKeeper's comes as a [`ZnodeSummary`], read and decoded by other code than the store's (`metadata/tree-reader`),
 //! and the quorum's as an image. The proof is JSON with a count and a hash of each class on each side.
 //!
 //! The hash is FNV-1a, 64 bits, over the canonical JSON of each object, one object a line, sorted by name: the same on
@@ -32,7 +32,7 @@ pub const DIFFERENCES_MAX: usize = 1000;
 
 /// The metadata in ZooKeeper, without dataVersions, controller epochs and whatever else only ZooKeeper has.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct TreeSummary {
+pub struct ZnodeSummary {
     /// `/cluster/id`. An image has none, so it is compared by [`Proof::for_cluster`].
     #[serde(skip)]
     pub cluster_id: Option<String>,
@@ -112,8 +112,8 @@ impl PartitionSummary {
 }
 
 /// The same of the quorum's image.
-pub fn summarize(image: &Image) -> TreeSummary {
-    let mut summary = TreeSummary { next_producer_id: image.next_producer_id, ..TreeSummary::default() };
+pub fn summarize(image: &Image) -> ZnodeSummary {
+    let mut summary = ZnodeSummary { next_producer_id: image.next_producer_id, ..ZnodeSummary::default() };
     for topic in image.topics.by_id.values() {
         let partitions = topic.partitions.iter().map(|(id, partition)| (*id, PartitionSummary::of(partition)));
         let partitions = partitions.collect();
@@ -274,16 +274,16 @@ impl Object {
 /// The objects of a class, by name.
 type Objects = BTreeMap<String, Object>;
 /// A class's name, and its objects.
-type Class = (&'static str, fn(&TreeSummary) -> Objects);
+type Class = (&'static str, fn(&ZnodeSummary) -> Objects);
 
 /// Whether the two are the same, without a proof of it.
-pub fn are_equal(tree: &TreeSummary, image: &Image) -> bool {
-    tree.unreadable.is_empty() && *tree == TreeSummary { cluster_id: tree.cluster_id.clone(), ..summarize(image) }
+pub fn are_equal(tree: &ZnodeSummary, image: &Image) -> bool {
+    tree.unreadable.is_empty() && *tree == ZnodeSummary { cluster_id: tree.cluster_id.clone(), ..summarize(image) }
 }
 
 /// Compares ZooKeeper's metadata with the quorum's image. `moved` says that the metadata log grew during the read. That
 /// may explain a difference, so the two are then reported as not comparable.
-pub fn compare(tree: &TreeSummary, image: &Image, moved: bool) -> Proof {
+pub fn compare(tree: &ZnodeSummary, image: &Image, moved: bool) -> Proof {
     let quorum = summarize(image);
     let mut classes = BTreeMap::new();
     let mut differences = Vec::new();

@@ -5,7 +5,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use kedge_authorizer::{Acls, Asker, Decision, Policy, Rule, host_text};
+use kedge_authorizer::{Acls, Decision, Policy, Requester, Rule, host_text};
 use kedge_metadata_state::{
     acl::{Operation, PatternType, Permission, ResourceType},
     image::SecurityImage,
@@ -88,9 +88,9 @@ impl AclAuthorizer {
     }
 }
 
-fn asker(context: &RequestContext) -> Asker<'_> {
+fn asker(context: &RequestContext) -> Requester<'_> {
     let Principal { principal_type, name, .. } = &context.principal;
-    Asker { principal_type, name, address: context.client_address }
+    Requester { principal_type, name, address: context.client_address }
 }
 
 impl Authorizer for AclAuthorizer {

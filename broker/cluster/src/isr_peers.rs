@@ -5,7 +5,7 @@
 //! broker is left as the last member. It is then the one to be elected when it returns.
 //!
 //! Normally the comparison of logs makes that harmless: a replica that may have lost records does not lead until the
-//! controller has compared its log with the others (`docs/decisions/0029-comparing-logs.md`). This wait is still
+//! controller has compared its log with the others (`docs/decisions/durability.md#comparing-logs`). This wait is still
 //! needed, because the comparison does not cover every case:
 //!
 //! - An Apache Kafka controller compares no logs, and a replica on Apache Kafka does not ask for it. Nor does a broker

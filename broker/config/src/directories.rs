@@ -8,7 +8,7 @@ pub(super) const KEYS: [&str; 3] = ["log.dirs", "log.dir", "metadata.log.dir"];
 
 /// What is found under a directory's name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Found {
+pub enum DirectoryState {
     /// Nothing.
     Nothing,
     /// A directory that no node has used.
@@ -17,14 +17,14 @@ pub enum Found {
     OfNode,
 }
 
-impl Found {
+impl DirectoryState {
     /// Looks on the disk.
-    pub fn under(name: &str) -> Found {
+    pub fn under(name: &str) -> DirectoryState {
         let directory = std::path::Path::new(name);
         match (directory.join("meta.properties").exists(), directory.exists()) {
-            (true, _) => Found::OfNode,
-            (false, true) => Found::Unused,
-            (false, false) => Found::Nothing,
+            (true, _) => DirectoryState::OfNode,
+            (false, true) => DirectoryState::Unused,
+            (false, false) => DirectoryState::Nothing,
         }
     }
 }
@@ -34,7 +34,7 @@ impl Properties {
     ///
     /// # Errors
     /// Both readings of a name are directories of a node.
-    pub fn settle_directories(&mut self, found: impl Fn(&str) -> Found) -> Result<(), ConfigError> {
+    pub fn settle_directories(&mut self, found: impl Fn(&str) -> DirectoryState) -> Result<(), ConfigError> {
         self.replace(|entry| {
             let Entry { key, value, utf8: Some(utf8), .. } = entry else { return Ok(None) };
             if !KEYS.contains(&key.as_str()) {
@@ -43,7 +43,7 @@ impl Properties {
             let names = value.split(',').zip(utf8.split(',')).map(|(java, utf8)| {
                 let (java, utf8) = (trim(java), utf8.trim());
                 match (found(java), found(utf8)) {
-                    (Found::OfNode, Found::OfNode) if java != utf8 => Err(ConfigError::new(
+                    (DirectoryState::OfNode, DirectoryState::OfNode) if java != utf8 => Err(ConfigError::new(
                         key,
                         format!(
                             "{utf8} is not ASCII, and a log directory exists under both readings of the name. Write \
@@ -74,9 +74,10 @@ pub(super) fn escaped(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn settled(file: &[u8], there: &[(&str, Found)]) -> Result<String, ConfigError> {
+    fn settled(file: &[u8], there: &[(&str, DirectoryState)]) -> Result<String, ConfigError> {
         let mut properties = Properties::from_bytes(file).unwrap();
-        let found = |name: &str| there.iter().find(|(it, _)| *it == name).map_or(Found::Nothing, |(_, found)| *found);
+        let found =
+            |name: &str| there.iter().find(|(it, _)| *it == name).map_or(DirectoryState::Nothing, |(_, found)| *found);
         properties.settle_directories(found)?;
         Ok(properties.get("log.dirs").unwrap().to_owned())
     }
@@ -87,15 +88,17 @@ mod tests {
         let (apaches, kedges) = ("/Ã©", "/é");
         for (there, expected) in [
             (&[][..], "/a,/Ã©"),
-            (&[(apaches, Found::OfNode)], "/a,/Ã©"),
-            (&[(kedges, Found::OfNode)], "/a,/é"),
-            (&[(kedges, Found::Unused)], "/a,/é"),
-            (&[(apaches, Found::OfNode), (kedges, Found::Unused)], "/a,/Ã©"),
-            (&[(apaches, Found::Unused), (kedges, Found::OfNode)], "/a,/é"),
+            (&[(apaches, DirectoryState::OfNode)], "/a,/Ã©"),
+            (&[(kedges, DirectoryState::OfNode)], "/a,/é"),
+            (&[(kedges, DirectoryState::Unused)], "/a,/é"),
+            (&[(apaches, DirectoryState::OfNode), (kedges, DirectoryState::Unused)], "/a,/Ã©"),
+            (&[(apaches, DirectoryState::Unused), (kedges, DirectoryState::OfNode)], "/a,/é"),
         ] {
             assert_eq!(settled(file, there).as_deref(), Ok(expected), "{there:?}");
         }
-        let error = settled(file, &[(apaches, Found::OfNode), (kedges, Found::OfNode)]).unwrap_err().to_string();
+        let error = settled(file, &[(apaches, DirectoryState::OfNode), (kedges, DirectoryState::OfNode)])
+            .unwrap_err()
+            .to_string();
         assert!(error.contains("/\\u00e9 for /é") && error.contains("/\\u00c3\\u00a9 for /Ã©"), "{error}");
     }
 
@@ -103,13 +106,13 @@ mod tests {
     fn a_no_break_space_is_a_blank_unless_apache_made_the_directory() {
         let file = "\u{a0}log.dirs=/a\u{a0}".as_bytes();
         assert_eq!(settled(file, &[]).as_deref(), Ok("/a"));
-        assert_eq!(settled(file, &[("/aÂ\u{a0}", Found::OfNode)]).as_deref(), Ok("/aÂ\u{a0}"));
+        assert_eq!(settled(file, &[("/aÂ\u{a0}", DirectoryState::OfNode)]).as_deref(), Ok("/aÂ\u{a0}"));
     }
 
     #[test]
     fn a_file_in_iso_8859_1_means_what_it_says() {
         assert_eq!(settled(b"log.dirs=/\xe9", &[]).as_deref(), Ok("/é"));
-        assert_eq!(settled(b"log.dirs=/\xe9", &[("/\u{fffd}", Found::OfNode)]).as_deref(), Ok("/\u{fffd}"));
-        assert_eq!(settled(b"log.dirs=/\\u00e9", &[("/Ã©", Found::OfNode)]).as_deref(), Ok("/é"));
+        assert_eq!(settled(b"log.dirs=/\xe9", &[("/\u{fffd}", DirectoryState::OfNode)]).as_deref(), Ok("/\u{fffd}"));
+        assert_eq!(settled(b"log.dirs=/\\u00e9", &[("/Ã©", DirectoryState::OfNode)]).as_deref(), Ok("/é"));
     }
 }

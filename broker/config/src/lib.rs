@@ -44,7 +44,7 @@ mod tests;
 
 pub use addresses::{address, host_and_port, zookeeper_connect};
 pub use descriptions::{DESCRIPTIONS, description};
-pub use directories::Found;
+pub use directories::DirectoryState;
 pub use effective::EffectiveConfig;
 pub use kafka_config::{AdminListen, FirstStart, KafkaConfig, Roles};
 pub use kedge_files::create_private_file;

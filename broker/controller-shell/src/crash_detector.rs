@@ -1,5 +1,5 @@
 //! Detects that another node's process has exited, without waiting for its session to expire
-//! (`docs/decisions/0019-refused-means-ended.md`). Begin with [`watch`].
+//! (`docs/decisions/fast-failover.md`). Begin with [`watch`].
 //!
 //! The detector keeps one idle connection to each node. If that connection closes and new connections are *refused*,
 //! the host is up but the process is not running.

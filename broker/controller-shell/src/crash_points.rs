@@ -27,9 +27,9 @@ pub const BROKER_BEFORE_TAKE_OVER: &str = "back5-broker-before-take-over";
 /// The successor has taken that role, and its controller is not active yet.
 pub const BROKER_TOOK_OVER: &str = "back5-broker-took-over";
 /// A broker sees that the successor is the controller, and has not begun to follow it.
-pub const BROKER_BEFORE_TREE: &str = "back6-broker-before-tree";
+pub const BROKER_BEFORE_ZOOKEEPER: &str = "back6-broker-before-tree";
 /// It takes pushes again.
-pub const BROKER_ON_TREE: &str = "back6-broker-on-tree";
+pub const BROKER_ON_ZOOKEEPER: &str = "back6-broker-on-tree";
 /// A change of the voters is committed in the Raft log, and its VotersRecord is not.
 pub const BEFORE_VOTERS_RECORD: &str = "voters-before-record";
 

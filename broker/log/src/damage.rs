@@ -1,7 +1,7 @@
 //! Disk damage: the path from its detection to its repair, and the record of a damaged part of a segment ([`Damage`]).
 //!
 //! Paths without a crate are in this one, and `replica/` is `broker/replica/src`.
-//! `docs/decisions/0031-scrub-and-repair.md` and `docs/decisions/0033-damage-in-recovery.md` have the alternatives that
+//! `docs/decisions/durability.md#scrub-and-repair` and `docs/decisions/durability.md#damage-that-recovery-finds` have the alternatives that
 //! were rejected.
 //!
 //! # Guarantee

@@ -1,4 +1,4 @@
-//! Notices that the file operations of a log directory do not return (`docs/decisions/0032-a-disk-that-hangs.md`).
+//! Notices that the file operations of a log directory do not return (`docs/decisions/durability.md#a-disk-that-hangs`).
 //!
 //! An operation only counts itself in and out. A watchdog calls [`DiskWatch::look`], which measures how long the operations that it
 //! saw at an earlier look have stayed. It adds up the intervals between its looks, so a pause of the whole process counts for nothing.

@@ -1,4 +1,4 @@
-//! The kernel takes a consumer's TLS connection over, so that files go by `sendfile` there too (decision 0015).
+//! The kernel takes a consumer's TLS connection over, so that files go by `sendfile` there too (`docs/decisions/kernel-tls.md`).
 
 use std::{
     io::{self, IoSlice},

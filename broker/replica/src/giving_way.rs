@@ -1,4 +1,4 @@
-//! Has the controller elect another leader for each partition that this broker cannot serve (`docs/decisions/0042-giving-way.md`): its
+//! Has the controller elect another leader for each partition that this broker cannot serve (`docs/decisions/durability.md#giving-way`): its
 //! replica is damaged or offline, or its disk is full or stalled.
 //!
 //! Only an in-sync replica that has none of these problems takes over. If there is none, this one keeps leading, and serves what it can.

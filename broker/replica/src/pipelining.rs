@@ -1,7 +1,7 @@
 //! Decides which Produce requests of a connection may be in the log and unanswered at the same time.
 //!
 //! A client sends every unanswered request again after a failure, so each one is a possible duplicate. See
-//! `docs/decisions/0028-pipelined-produce.md`.
+//! `docs/decisions/producer-retries.md#pipelining`.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,4 @@
-//! How a hung log directory returns: the broker starts again in the same process (`docs/decisions/0032-a-disk-that-hangs.md`).
+//! How a hung log directory returns: the broker starts again in the same process (`docs/decisions/durability.md#a-disk-that-hangs`).
 //!
 //! That also interrupts the partitions of the working directories. So a disk has to answer promptly several times first, and one
 //! that hangs again soon after such a restart stays offline for a while.

@@ -1,5 +1,5 @@
 //! The thread that watches the log directories, and what the broker does when one stalls or hangs
-//! (`docs/decisions/0032-a-disk-that-hangs.md`).
+//! (`docs/decisions/durability.md#a-disk-that-hangs`).
 //!
 //! It is not a task, and it waits for no lock that is held during a file operation, because it has to run when everything else is stuck.
 //! It does not log either, because the log file may be on that disk.

@@ -25,7 +25,7 @@ use kedge_metadata_state::{
     records::{FeatureLevelRecord, MetadataRecord},
 };
 use kedge_metadata_store::{
-    FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, MetadataStore, Observations, Observed, OffsetAndEpoch,
+    FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, MetadataStore, Observations, Observed, OffsetAndEpoch,
     Position, QuorumDescription,
     handover::{VoterRequest, VoterResponse},
     memory::{MemoryCluster, MemoryFault},
@@ -146,7 +146,7 @@ impl CommitListener for Own {
 /// Nobody fetches the log from here.
 #[async_trait]
 impl Quorum for Own {
-    fn fetch(&self, _: BrokerId, _: FetchAsk, _: usize) -> (FetchVerdict, Bytes, FetchState) {
+    fn fetch(&self, _: BrokerId, _: MetadataFetch, _: usize) -> (FetchVerdict, Bytes, FetchState) {
         (FetchVerdict::Error(ErrorCode::UNSUPPORTED_VERSION), Bytes::new(), self.agreed.state())
     }
     async fn wait_beyond(&self, _: i64, _: Duration) {}

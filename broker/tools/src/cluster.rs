@@ -29,7 +29,7 @@ pub enum ClusterCommand {
     Unregister {
         /// How to reach the cluster.
         #[command(flatten)]
-        way: Bootstrap,
+        bootstrap: Bootstrap,
         /// ID of the broker to unregister.
         #[arg(long, short, value_name = "ID")]
         id: i32,
@@ -59,14 +59,14 @@ pub struct Bootstrap {
 
 /// Prints the cluster's id, or has a broker forgotten.
 pub fn run(command: &ClusterCommand, out: &mut impl Write) -> Result<(), ToolError> {
-    let (way, leaver) = match command {
-        ClusterCommand::ClusterId(way) => (way, None),
-        ClusterCommand::Unregister { way, id, .. } => (way, Some(*id)),
+    let (bootstrap, leaver) = match command {
+        ClusterCommand::ClusterId(bootstrap) => (bootstrap, None),
+        ClusterCommand::Unregister { bootstrap, id, .. } => (bootstrap, Some(*id)),
     };
     let is_forced = matches!(command, ClusterCommand::Unregister { force: true, .. });
-    let for_controllers = way.controller_config.as_deref().filter(|_| way.bootstrap_controller.is_some());
-    let connector = connector_by(for_controllers.or(way.config.as_deref()))?;
-    let (servers, endpoint_type) = match (&way.bootstrap_server, &way.bootstrap_controller) {
+    let for_controllers = bootstrap.controller_config.as_deref().filter(|_| bootstrap.bootstrap_controller.is_some());
+    let connector = connector_by(for_controllers.or(bootstrap.config.as_deref()))?;
+    let (servers, endpoint_type) = match (&bootstrap.bootstrap_server, &bootstrap.bootstrap_controller) {
         (Some(brokers), _) => (brokers.as_str(), BROKERS),
         (None, controllers) => (controllers.as_deref().unwrap_or_default(), CONTROLLERS),
     };

@@ -26,7 +26,7 @@ use kedge_protocol::{
 use self::{
     clients::{ClientEntity, Kind},
     entities::EntityNames,
-    zookeeper::InTree,
+    zookeeper::ZooKeeperAction,
 };
 use super::{Connection, ToolError, block_on, check, connector_by, first_conflict, groups::list::listed, usage};
 use crate::client_properties;
@@ -227,7 +227,7 @@ struct Changes {
 pub fn run(args: &ConfigsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let action = args.action()?;
     if let Some(connect) = &args.zookeeper {
-        let text = block_on(InTree::of(&action)?.run(connect, args.zk_tls_config_file.as_deref()))?;
+        let text = block_on(ZooKeeperAction::of(&action)?.run(connect, args.zk_tls_config_file.as_deref()))?;
         return Ok(out.write_all(text.as_bytes())?);
     }
     let client = match &args.bootstrap_controller {

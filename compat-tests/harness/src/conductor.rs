@@ -198,7 +198,7 @@ impl Conductor {
 
     /// Sends the migration settings to the running brokers, as `kedge migrate start` does. They must not have the settings yet. The request
     /// is sent only once, so a broker that is killed later has to find the voters on its disk.
-    pub fn arm_brokers(&self) {
+    pub fn send_settings(&self) {
         let voters: BTreeMap<i32, &String> = (FIRST_CONTROLLER_ID..).zip(&self.controllers).collect();
         let request = json!({ "arm": { "cluster_id": self.subject.cluster_id, "voters": voters } });
         for broker in &self.subject.cluster.brokers {

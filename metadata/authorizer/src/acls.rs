@@ -16,7 +16,7 @@ const USER: &str = "User";
 
 /// Who asks, and from where.
 #[derive(Clone, Copy, Debug)]
-pub struct Asker<'a> {
+pub struct Requester<'a> {
     /// The principal's type.
     pub principal_type: &'a str,
     /// The principal's name.
@@ -159,7 +159,7 @@ impl Acls {
     pub fn decide(
         &self,
         policy: &Policy,
-        asker: Asker<'_>,
+        asker: Requester<'_>,
         operation: Operation,
         resource_type: ResourceType,
         name: &str,
@@ -194,7 +194,7 @@ impl Acls {
     pub fn decide_for_any(
         &self,
         policy: &Policy,
-        asker: Asker<'_>,
+        asker: Requester<'_>,
         operation: Operation,
         resource_type: ResourceType,
     ) -> bool {
@@ -233,7 +233,7 @@ impl Acls {
 
 impl ResourceTypeAcls {
     /// The ACLs of this principal, and those of the wildcard principal.
-    fn about<'a>(&'a self, asker: Asker<'a>) -> impl Iterator<Item = &'a Patterns<Vec<Entry>>> {
+    fn about<'a>(&'a self, asker: Requester<'a>) -> impl Iterator<Item = &'a Patterns<Vec<Entry>>> {
         let own = (asker.principal_type, asker.name);
         let everybody = (USER, WILDCARD);
         let both = [own, everybody].into_iter().take(if own == everybody { 1 } else { 2 });

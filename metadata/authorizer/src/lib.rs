@@ -11,6 +11,6 @@ mod policy;
 #[cfg(test)]
 mod tests;
 
-pub use acls::{Acls, Asker, Decision, Rule};
+pub use acls::{Acls, Decision, Requester, Rule};
 pub use host::host_text;
 pub use policy::{InvalidPrincipal, Policy};

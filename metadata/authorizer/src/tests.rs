@@ -10,7 +10,7 @@ use kedge_metadata_state::{
 };
 use proptest::prelude::*;
 
-use crate::{Acls, Asker, Policy, Rule, host_text};
+use crate::{Acls, Policy, Requester, Rule, host_text};
 
 type ById = OrdMap<Uuid, AccessControlEntryRecord>;
 
@@ -41,7 +41,7 @@ fn acl() -> impl Strategy<Value = AccessControlEntryRecord> {
 fn decide_slowly(
     acls: &ById,
     policy: &Policy,
-    asker: Asker<'_>,
+    asker: Requester<'_>,
     operation: Operation,
     kind: ResourceType,
     name: &str,
@@ -82,7 +82,7 @@ fn decide_slowly(
 fn decide_for_any_slowly(
     acls: &ById,
     policy: &Policy,
-    asker: Asker<'_>,
+    asker: Requester<'_>,
     operation: Operation,
     kind: ResourceType,
 ) -> bool {
@@ -117,7 +117,7 @@ fn decide_for_any_slowly(
 #[test]
 fn among_thousands_no_acl_that_comes_or_goes_is_missed() {
     let (policy, mut random) = (Policy::new("", false).unwrap(), Random::new(1));
-    let asker = Asker { principal_type: "User", name: "a", address: "::1".parse().unwrap() };
+    let asker = Requester { principal_type: "User", name: "a", address: "::1".parse().unwrap() };
     let (mut by_id, mut index) = (ById::new(), Acls::default());
     for _ in 0..2_000 {
         let numbers: Vec<u64> = (0..20).map(|_| random.next_u64() % 5_000).collect();
@@ -163,7 +163,7 @@ proptest! {
             for principal in ["User:a", "User:b", "Group:a", "User:c", "User:a:b"] {
                 let (principal_type, name) = principal.split_once(':').unwrap();
                 for address in ADDRESSES {
-                    let asker = Asker { principal_type, name, address: address.parse().unwrap() };
+                    let asker = Requester { principal_type, name, address: address.parse().unwrap() };
                     for operation in Operation::ALL.iter().copied().filter(|it| *it != Operation::All) {
                         for resource in NAMES.iter().chain(&["abcd", "c"]) {
                             let fast = index.decide(&policy, asker, operation, ResourceType::Topic, resource);
@@ -179,7 +179,7 @@ proptest! {
         }
         // Nothing is left of what is gone.
         index.update(&ById::new());
-        let asker = Asker { principal_type: "User", name: "a", address: "::1".parse().unwrap() };
+        let asker = Requester { principal_type: "User", name: "a", address: "::1".parse().unwrap() };
         for resource in NAMES {
             let decision = index.decide(&policy, asker, Operation::Read, ResourceType::Topic, resource);
             prop_assert_eq!(decision.is_allowed, allow_everyone);

@@ -13,7 +13,7 @@ use kedge_metadata_state::{
 
 use crate::{
     BrokerLoad, Goal, Limits, Load, Move, Plan, Traffic, plan,
-    report::{Named, Wait},
+    report::{PartitionName, Wait},
 };
 
 /// The share of the brokers that may be away while lost ones are replaced. One broker always may.
@@ -28,12 +28,12 @@ const INTERNAL: &str = "__";
 
 /// What the balancer is asked to do, and how gently.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Orders {
+pub struct BalanceSettings {
     /// No reassignment is started, whatever else is set.
     pub is_stopped: bool,
     /// Rebalance automatically: even out the brokers, replace lost ones, free space, and distribute replicas over the
     /// racks.
-    pub spread: bool,
+    pub rebalances: bool,
     /// Brokers to be emptied.
     pub leaving: BTreeSet<BrokerId>,
     /// [`Limits::margin`].
@@ -48,10 +48,10 @@ pub struct Orders {
     pub stuck_after_ms: i64,
 }
 
-impl Orders {
+impl BalanceSettings {
     /// Nothing is to begin.
     pub fn is_idle(&self) -> bool {
-        self.is_stopped || !self.spread && self.leaving.is_empty()
+        self.is_stopped || !self.rebalances && self.leaving.is_empty()
     }
 }
 
@@ -135,7 +135,7 @@ impl Balancer {
     }
 
     /// Looks at the cluster and says what to do now.
-    pub fn step(&mut self, image: &Image, orders: &Orders, now: MonotonicTime) -> Step {
+    pub fn step(&mut self, image: &Image, orders: &BalanceSettings, now: MonotonicTime) -> Step {
         self.forget_old_loads(image, now);
         self.watch_brokers(image, now);
         let mut step = Step { cancel: self.watch_moves(image, orders, now), ..Step::default() };
@@ -149,7 +149,7 @@ impl Balancer {
         if step.waits_for.is_some() {
             return step;
         }
-        if orders.spread {
+        if orders.rebalances {
             step.elect = out_of_place(image).take(orders.moves_per_broker).collect();
         }
         self.plan = plan(image, &self.load, &limits);
@@ -162,11 +162,11 @@ impl Balancer {
     }
 
     /// The limits of a plan with these settings.
-    pub fn limits(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> Limits {
+    pub fn limits(&self, image: &Image, orders: &BalanceSettings, now: MonotonicTime) -> Limits {
         Limits {
             leaving: orders.leaving.clone(),
             lost: self.lost(image, orders, now),
-            rebalances: orders.spread,
+            rebalances: orders.rebalances,
             margin: orders.margin,
             disk_full: orders.disk_full,
             ..Limits::default()
@@ -174,7 +174,7 @@ impl Balancer {
     }
 
     /// A move that was to begin was refused.
-    pub fn on_refused(&mut self, partition: TopicIdPartition, orders: &Orders, now: MonotonicTime) {
+    pub fn on_refused(&mut self, partition: TopicIdPartition, orders: &BalanceSettings, now: MonotonicTime) {
         self.own.remove(&partition);
         self.resting.insert(partition, now + orders.stuck_after_ms);
     }
@@ -199,10 +199,10 @@ impl Balancer {
     }
 
     /// The brokers that count as lost. There are none if so many are away that the cause must be something else.
-    fn lost(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> BTreeSet<BrokerId> {
+    fn lost(&self, image: &Image, orders: &BalanceSettings, now: MonotonicTime) -> BTreeSet<BrokerId> {
         let live = image.cluster.brokers.values().filter(|broker| broker.is_active()).count();
         let gone_max = ((live + self.away.len()) * GONE_MAX_PERCENT / 100).max(1);
-        if !orders.spread || self.away.len() > gone_max {
+        if !orders.rebalances || self.away.len() > gone_max {
             return BTreeSet::new();
         }
         let is_lost = |since: &MonotonicTime| now - *since >= orders.lost_after_ms;
@@ -210,7 +210,7 @@ impl Balancer {
     }
 
     /// Follows our moves; those that are stuck are to be cancelled.
-    fn watch_moves(&mut self, image: &Image, orders: &Orders, now: MonotonicTime) -> Vec<TopicIdPartition> {
+    fn watch_moves(&mut self, image: &Image, orders: &BalanceSettings, now: MonotonicTime) -> Vec<TopicIdPartition> {
         let mut stuck = Vec::new();
         let mut landed = Vec::new();
         self.own.retain(|at, progress| {
@@ -251,7 +251,7 @@ impl Balancer {
         if undo::is_migration_open(image) {
             return Some(Wait::Migration);
         }
-        let named = |(at, topic, _): Placed<'_>| Named::new(topic, at);
+        let named = |(at, topic, _): Placed<'_>| PartitionName::new(topic, at);
         let mut foreign = moving(image).filter(|(at, ..)| !self.own.contains_key(at));
         if let Some(first) = foreign.next() {
             let (adding, removing) = (first.2.adding_replicas.clone(), first.2.removing_replicas.clone());
@@ -267,7 +267,7 @@ impl Balancer {
     }
 
     /// The moves of the plan that may begin now.
-    fn choose(&self, image: &Image, orders: &Orders, now: MonotonicTime) -> Vec<Move> {
+    fn choose(&self, image: &Image, orders: &BalanceSettings, now: MonotonicTime) -> Vec<Move> {
         let mut busy: BTreeMap<BrokerId, usize> = BTreeMap::new();
         let mut is_internal_moving = false;
         for (_, topic, partition) in moving(image) {
@@ -318,12 +318,12 @@ fn out_of_place(image: &Image) -> impl Iterator<Item = TopicIdPartition> {
     partitions(image).filter(move |(_, _, partition)| is_out(partition)).map(|(at, _, _)| at)
 }
 
-impl Default for Orders {
-    fn default() -> Orders {
+impl Default for BalanceSettings {
+    fn default() -> BalanceSettings {
         let Limits { margin, disk_full, .. } = Limits::default();
-        Orders {
+        BalanceSettings {
             is_stopped: false,
-            spread: false,
+            rebalances: false,
             leaving: BTreeSet::new(),
             margin,
             disk_full,

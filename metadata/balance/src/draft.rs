@@ -6,7 +6,7 @@
 use kedge_metadata_state::split_mix::Random;
 
 use crate::{
-    Goal, Move, Plan, Refusal, Why,
+    Goal, Move, Plan, Refusal, RefusalReason,
     bands::Bands,
     cluster::{Cluster, Directory, MEASURES, Partition, State},
 };
@@ -155,17 +155,17 @@ impl<'a> Draft<'a> {
     pub(crate) fn refuse(&mut self, slot: u32, goal: Goal) {
         let why = match self.partition(slot).state {
             State::Frozen => return,
-            State::Offline => Why::Offline,
-            State::OutOfSync => Why::OutOfSync,
-            State::InSync if (0..self.held.len()).any(|to| self.is_open(slot, to)) => Why::NoRoom,
-            State::InSync => Why::TooFewBrokers,
+            State::Offline => RefusalReason::Offline,
+            State::OutOfSync => RefusalReason::OutOfSync,
+            State::InSync if (0..self.held.len()).any(|to| self.is_open(slot, to)) => RefusalReason::NoRoom,
+            State::InSync => RefusalReason::TooFewBrokers,
         };
         let broker = self.cluster.brokers[self.slots[slot as usize] as usize].id;
         self.refusals.push(Refusal { goal, broker, partition: Some(self.partition(slot).at), why });
     }
 
     /// Says why a broker stays as it is.
-    pub(crate) fn refuse_broker(&mut self, broker: usize, goal: Goal, why: Why) {
+    pub(crate) fn refuse_broker(&mut self, broker: usize, goal: Goal, why: RefusalReason) {
         self.refusals.push(Refusal { goal, broker: self.cluster.brokers[broker].id, partition: None, why });
     }
 

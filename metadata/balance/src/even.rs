@@ -3,7 +3,7 @@
 //! The sum of what all brokers are out of their bands falls with each move, so this ends, and cannot swing while the load stands still.
 
 use crate::{
-    Goal, Why,
+    Goal, RefusalReason,
     bands::Bands,
     cluster::{MEASURES, State},
     draft::{Draft, GAIN_MIN},
@@ -35,7 +35,7 @@ pub(crate) fn even_out(draft: &mut Draft<'_>, bands: &Bands<MEASURES>) {
     }
     for broker in (0..draft.held.len()).filter(|broker| is_stuck[*broker]) {
         if (0..MEASURES).any(|measure| bands.beyond(broker, measure, draft.has[broker][measure]) != 0.0) {
-            draft.refuse_broker(broker, Goal::Even, Why::NothingFits);
+            draft.refuse_broker(broker, Goal::Even, RefusalReason::NothingFits);
         }
     }
 }

@@ -3,7 +3,7 @@
 //! The order has to change, or Kafka's own election would put the old leader back.
 
 use crate::{
-    Goal, Move, Plan, Refusal, Why,
+    Goal, Move, Plan, Refusal, RefusalReason,
     bands::{Bands, Measure},
     cluster::{Cluster, Partition, State},
 };
@@ -72,6 +72,6 @@ pub(crate) fn even_out(cluster: &Cluster<'_>, margin: f64, plan: &mut Plan) {
     }));
     let is_uneven = |broker: &usize| (0..MEASURES.len()).any(|it| bands.beyond(*broker, it, has[*broker][it]) != 0.0);
     let uneven = (0..has.len()).filter(is_uneven).map(|broker| cluster.brokers[broker].id);
-    let refusal = |broker| Refusal { goal: Goal::Leaders, broker, partition: None, why: Why::NothingFits };
+    let refusal = |broker| Refusal { goal: Goal::Leaders, broker, partition: None, why: RefusalReason::NothingFits };
     plan.refusals.extend(uneven.map(refusal));
 }

@@ -32,6 +32,6 @@ mod plan;
 pub mod report;
 mod shares;
 
-pub use balancer::{Balancer, Orders, Step};
+pub use balancer::{BalanceSettings, Balancer, Step};
 pub use load::{BrokerLoad, DirectoryLoad, Load, Room, Traffic};
-pub use plan::{Goal, Limits, Move, Plan, Refusal, Why, imbalance, plan};
+pub use plan::{Goal, Limits, Move, Plan, Refusal, RefusalReason, imbalance, plan};

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use crate::{Goal, Why, cluster::State, draft::Draft};
+use crate::{Goal, RefusalReason, cluster::State, draft::Draft};
 
 /// Gives the replicas of brokers that leave or are lost to others.
 pub(crate) fn empty(draft: &mut Draft<'_>) {
@@ -83,7 +83,7 @@ pub(crate) fn make_room(draft: &mut Draft<'_>) {
                 |slot: &u32| said.replicas.binary_search_by_key(&draft.partition(*slot).at, |it| it.0).is_ok();
             let slots = draft.held[from].iter().copied().filter(is_here).collect();
             if !relieve(draft, from, slots, directory.excess) {
-                draft.refuse_broker(from, Goal::Room, Why::NoRoom);
+                draft.refuse_broker(from, Goal::Room, RefusalReason::NoRoom);
             }
         }
     }

@@ -89,7 +89,7 @@ pub struct Move {
 /// Why something that should be elsewhere stays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Why {
+pub enum RefusalReason {
     /// None of its replicas that is in sync is on a live broker: there is nothing to copy.
     Offline,
     /// Other replicas of it are out of sync: they come first.
@@ -116,7 +116,7 @@ pub struct Refusal {
     /// The partition, unless it is about the broker as a whole.
     pub partition: Option<TopicIdPartition>,
     /// Why it stays.
-    pub why: Why,
+    pub why: RefusalReason,
 }
 
 /// What should move, and what cannot.
@@ -185,8 +185,8 @@ fn replica_bands(cluster: &Cluster<'_>, margin: f64) -> Bands<MEASURES> {
 fn reasons_to_wait(cluster: &Cluster<'_>) -> Vec<Refusal> {
     let why = |broker: &Broker| match broker.emptied_for {
         Some(_) => None,
-        None if !broker.is_live => Some(Why::BrokerAway),
-        None => (!broker.is_known).then_some(Why::NoLoad),
+        None if !broker.is_live => Some(RefusalReason::BrokerAway),
+        None => (!broker.is_known).then_some(RefusalReason::NoLoad),
     };
     let refusal =
         |broker: &Broker| why(broker).map(|why| Refusal { goal: Goal::Even, broker: broker.id, partition: None, why });

@@ -8,7 +8,7 @@ use kedge_metadata_state::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{Goal, Load, Move, Plan, Refusal, Why, balancer};
+use crate::{Goal, Load, Move, Plan, Refusal, RefusalReason, balancer};
 
 /// Moves and refusals that a document lists; it has the number of all of them.
 const LISTED_MAX: usize = 10_000;
@@ -19,7 +19,7 @@ pub type Counted = BTreeMap<String, Vec<(PartitionId, u64, u64)>>;
 /// An operator's request to the active controller, or that controller's request to a broker.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Ask {
+pub enum BalanceRequest {
     /// What it does, and what it waits for.
     Status,
     /// What would move if these brokers were to leave too.
@@ -48,14 +48,14 @@ pub enum Ask {
 /// The answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Told {
-    /// To [`Ask::Status`].
+pub enum BalanceResponse {
+    /// To [`BalanceRequest::Status`].
     Status(Box<Status>),
-    /// To [`Ask::Plan`].
+    /// To [`BalanceRequest::Plan`].
     Plan(Box<PlanView>),
-    /// To [`Ask::Traffic`].
+    /// To [`BalanceRequest::Traffic`].
     Traffic(Counted),
-    /// To [`Ask::Logs`]. None while the broker applies a metadata change.
+    /// To [`BalanceRequest::Logs`]. None while the broker applies a metadata change.
     Logs(Option<usize>),
     /// The command has been committed.
     Done(String),
@@ -126,7 +126,7 @@ pub struct BrokerView {
 #[serde(rename_all = "camelCase")]
 pub struct MovingView {
     /// The partition.
-    pub partition: Named,
+    pub partition: PartitionName,
     /// Brokers that get a replica.
     pub adding: Vec<BrokerId>,
     /// Brokers that lose theirs.
@@ -158,7 +158,7 @@ pub struct PlanView {
 #[serde(rename_all = "camelCase")]
 pub struct MoveView {
     /// The partition.
-    pub partition: Named,
+    pub partition: PartitionName,
     /// Why.
     pub goal: Goal,
     /// Who has one less.
@@ -178,18 +178,18 @@ pub struct RefusalView {
     /// What they should have served.
     pub goal: Goal,
     /// Why they stay.
-    pub why: Why,
+    pub why: RefusalReason,
     /// On which broker.
     pub broker: BrokerId,
     /// The first of the partitions, unless it is about the broker as a whole.
-    pub first: Option<Named>,
+    pub first: Option<PartitionName>,
     /// How many.
     pub count: usize,
 }
 
 /// A partition by its topic's name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Named {
+pub struct PartitionName {
     /// The topic.
     pub topic: String,
     /// The partition's index.
@@ -207,7 +207,7 @@ pub enum Wait {
     /// Partitions are moved by an operator, or by another program.
     SomebodyElse {
         /// One of them.
-        first: Named,
+        first: PartitionName,
         /// Brokers that get a replica of it.
         adding: Vec<BrokerId>,
         /// Brokers that lose theirs.
@@ -218,7 +218,7 @@ pub enum Wait {
     /// Partitions that do not move are out of sync.
     OutOfSync {
         /// One of them.
-        first: Named,
+        first: PartitionName,
         /// Its replicas that are.
         replicas: Vec<BrokerId>,
         /// How many partitions.
@@ -226,14 +226,14 @@ pub enum Wait {
     },
 }
 
-impl Named {
+impl PartitionName {
     /// The name of a partition of this topic.
-    pub fn new(topic: &TopicImage, at: TopicIdPartition) -> Named {
-        Named { topic: topic.name.clone(), partition: at.partition_id }
+    pub fn new(topic: &TopicImage, at: TopicIdPartition) -> PartitionName {
+        PartitionName { topic: topic.name.clone(), partition: at.partition_id }
     }
 
-    fn find(image: &Image, at: TopicIdPartition) -> Option<Named> {
-        image.topics.by_id.get(&at.topic_id).map(|topic| Named::new(topic, at))
+    fn find(image: &Image, at: TopicIdPartition) -> Option<PartitionName> {
+        image.topics.by_id.get(&at.topic_id).map(|topic| PartitionName::new(topic, at))
     }
 }
 
@@ -242,10 +242,11 @@ impl PlanView {
     pub fn new(image: &Image, plan: &Plan) -> PlanView {
         let view = |step: &Move| {
             let Move { partition, goal, from, to, replicas, bytes } = step;
-            let (partition, replicas) = (Named::find(image, *partition)?, replicas.clone());
+            let (partition, replicas) = (PartitionName::find(image, *partition)?, replicas.clone());
             Some(MoveView { partition, goal: *goal, from: *from, to: *to, replicas, bytes: *bytes })
         };
-        let mut refusals: BTreeMap<(Goal, BrokerId, Why), (usize, Option<TopicIdPartition>)> = BTreeMap::new();
+        let mut refusals: BTreeMap<(Goal, BrokerId, RefusalReason), (usize, Option<TopicIdPartition>)> =
+            BTreeMap::new();
         for Refusal { goal, broker, partition, why } in &plan.refusals {
             refusals.entry((*goal, *broker, *why)).or_insert((0, *partition)).0 += 1;
         }
@@ -253,7 +254,7 @@ impl PlanView {
             goal,
             why,
             broker,
-            first: first.and_then(|at| Named::find(image, at)),
+            first: first.and_then(|at| PartitionName::find(image, at)),
             count,
         });
         PlanView {
@@ -271,7 +272,7 @@ pub fn moving(image: &Image, load: &Load) -> Vec<MovingView> {
     let view = |(at, topic, partition): Placed<'_>| {
         let size = |id: &BrokerId| load.size(*id, at).unwrap_or(0);
         MovingView {
-            partition: Named::new(topic, at),
+            partition: PartitionName::new(topic, at),
             adding: partition.adding_replicas.clone(),
             removing: partition.removing_replicas.clone(),
             bytes: size(&partition.leader) * partition.adding_replicas.len() as u64,
@@ -304,7 +305,7 @@ pub fn brokers(image: &Image, load: &Load) -> BTreeMap<BrokerId, BrokerView> {
     brokers
 }
 
-impl fmt::Display for Named {
+impl fmt::Display for PartitionName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}-{}", self.topic, self.partition)
     }
@@ -340,16 +341,16 @@ impl fmt::Display for Goal {
     }
 }
 
-impl fmt::Display for Why {
+impl fmt::Display for RefusalReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Why::Offline => "no live broker has an in-sync replica",
-            Why::OutOfSync => "other replicas of the partition must catch up first",
-            Why::TooFewBrokers => "every other live broker already has a replica of the partition",
-            Why::NoRoom => "no broker has room for it",
-            Why::NoLoad => "the broker has not reported its load recently",
-            Why::BrokerAway => "the broker is offline and may come back",
-            Why::NothingFits => "no possible reassignment improves the balance",
+            RefusalReason::Offline => "no live broker has an in-sync replica",
+            RefusalReason::OutOfSync => "other replicas of the partition must catch up first",
+            RefusalReason::TooFewBrokers => "every other live broker already has a replica of the partition",
+            RefusalReason::NoRoom => "no broker has room for it",
+            RefusalReason::NoLoad => "the broker has not reported its load recently",
+            RefusalReason::BrokerAway => "the broker is offline and may come back",
+            RefusalReason::NothingFits => "no possible reassignment improves the balance",
         })
     }
 }

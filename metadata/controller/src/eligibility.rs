@@ -31,7 +31,7 @@ fn is_outdated(image: &Image, topic: &TopicImage, partition: &PartitionImage) ->
 }
 
 /// Whether a change of configs may have outdated an eligibility, so that [`end_outdated`] must follow at once.
-pub fn calls_for_a_look(before: &Image, image: &Image, touched: &Touched) -> bool {
+pub fn needs_scan(before: &Image, image: &Image, touched: &Touched) -> bool {
     let setting = |image: &Image, resource: &ConfigResource| {
         image.configs.by_resource.get(resource)?.get(MIN_INSYNC_REPLICAS).cloned()
     };

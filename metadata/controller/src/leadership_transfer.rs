@@ -1,5 +1,5 @@
 //! TransferLeadership: a leader that cannot serve its partition has another in-sync replica elected
-//! (`docs/decisions/0042-giving-way.md`).
+//! (`docs/decisions/durability.md#giving-way`).
 //!
 //! This is a clean election like any other in [`crate::election`]. The sender's list of successors only narrows the
 //! choice among the members of the ISR as the controller has it, so an outdated list cannot elect a replica that lacks

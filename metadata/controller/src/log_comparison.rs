@@ -1,5 +1,5 @@
 //! CompareLogs: chooses the leader of a partition whose elected leader may have lost records
-//! (`docs/decisions/0029-comparing-logs.md`).
+//! (`docs/decisions/durability.md#comparing-logs`).
 //!
 //! [`crate::election`] elects a replica that was given every committed record, but a crash or a bad disk can have taken
 //! some away. The broker knows when that is possible. It then becomes a *candidate*, which does not serve the

@@ -10,7 +10,7 @@
 //! cancellation keeps them.
 //!
 //! The tools of Kafka 0.11 to 2.3 write their request to `/admin/reassign_partitions`, and wait until it is removed
-//! from there. The image has that znode's content, and [`look_after`] serves it. An AlterPartitionReassignments request
+//! from there. The image has that znode's content, and [`scan`] serves it. An AlterPartitionReassignments request
 //! removes its partitions from the znode.
 
 use std::{
@@ -247,10 +247,10 @@ pub fn list_partition_reassignments(
     Decision::unchanged(found)
 }
 
-/// Whether a change needs [`look_after`]. It does if it has left a complete reassignment open, as an unclean election
+/// Whether a change needs [`scan`]. It does if it has left a complete reassignment open, as an unclean election
 /// can, or a leader that writes its ISR directly to ZooKeeper. It also does if `/admin/reassign_partitions` has a
 /// request that is not in progress.
-pub fn calls_for_a_look(image: &Image, touched: &Touched) -> bool {
+pub fn needs_scan(image: &Image, touched: &Touched) -> bool {
     let partition = |at: &TopicIdPartition| image.topics.partition(&at.topic_id, at.partition_id);
     touched.partitions.iter().filter_map(partition).any(|partition| has_arrived(partition))
         || !image.sidecar.reassignment_requests.iter().all(|request| is_under_way(image, request))
@@ -276,8 +276,8 @@ pub struct ReassignmentScan {
 
 /// Ends the reassignments that are complete but still open, starts those in `/admin/reassign_partitions`, and removes
 /// the finished and the rejected ones from that znode. It is called when a controller becomes active, and whenever
-/// [`calls_for_a_look`] is true.
-pub fn look_after(context: &mut Context<'_>) -> Decision<ReassignmentScan> {
+/// [`needs_scan`] is true.
+pub fn scan(context: &mut Context<'_>) -> Decision<ReassignmentScan> {
     let image = context.image;
     let arrived = image
         .topics

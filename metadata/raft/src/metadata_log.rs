@@ -6,7 +6,9 @@ use std::{io, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use kedge_metadata_state::{Image, MetadataLogId, voters::VoterSet};
-use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, QuorumDescription};
+use kedge_metadata_store::{
+    FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, QuorumDescription,
+};
 use kedge_protocol::ErrorCode;
 use tokio::sync::watch;
 
@@ -145,7 +147,7 @@ impl MetadataLog {
     pub fn fetch(
         &self,
         replica_id: i32,
-        request: FetchAsk,
+        request: MetadataFetch,
         size_bytes_max: usize,
     ) -> io::Result<(FetchVerdict, Bytes, FetchState)> {
         if let Mode::Passive(voter) = self.mode()
@@ -164,7 +166,7 @@ impl MetadataLog {
     }
 
     /// The answer to a Fetch request for the log that openraft has committed. Read the records with [`MetadataLog::read`].
-    pub fn fetch_verdict(&self, request: FetchAsk) -> (FetchVerdict, FetchState) {
+    pub fn fetch_verdict(&self, request: MetadataFetch) -> (FetchVerdict, FetchState) {
         if let Some(voter) = self.openraft() {
             return voter.log.fetch_verdict(request);
         }

@@ -28,7 +28,7 @@ use std::{
 
 use bytes::Bytes;
 use kedge_metadata_store::{
-    FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
+    FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
 };
 use kedge_protocol::{ErrorCode, MonotonicTime, Uuid};
 use parking_lot::Mutex;
@@ -132,7 +132,7 @@ impl OpenraftLog {
         self.with_view(|_| ()).1
     }
 
-    pub(crate) fn fetch_verdict(&self, request: FetchAsk) -> (FetchVerdict, FetchState) {
+    pub(crate) fn fetch_verdict(&self, request: MetadataFetch) -> (FetchVerdict, FetchState) {
         self.with_view(|view| verdict::fetch_verdict(request, view))
     }
 

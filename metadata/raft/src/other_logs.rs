@@ -1,4 +1,4 @@
-//! What a voter does about requests from the controllers of another metadata log (`docs/decisions/0036-the-id-of-a-metadata-log.md`).
+//! What a voter does about requests from the controllers of another metadata log (`docs/decisions/quorum-recovery.md#the-id-of-a-metadata-log`).
 //!
 //! Raft takes two entries with the same term and index for equal. That is false for the logs of two quorums, and a cluster gets a second
 //! quorum if its controllers are formatted again or recovered. A leader of one would then append to the other's log, or truncate it. Each

@@ -5,7 +5,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::MetadataLogId;
-use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch, handover::Candidacy};
+use kedge_metadata_store::{LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Candidacy};
 use kedge_protocol::ErrorCode;
 
 use crate::SnapshotChunk;
@@ -51,7 +51,7 @@ impl Peer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum KafkaRequest {
     /// Fetch, by a passive voter. It acknowledges everything before its offset.
-    Fetch(FetchAsk),
+    Fetch(MetadataFetch),
     /// FetchSnapshot, by a passive voter.
     FetchSnapshot {
         /// The sender's epoch.

@@ -3,7 +3,7 @@
 //! An observer stops its process on an answer that contradicts what it knows (Kafka's `KafkaRaftClient`), so these rules are
 //! Kafka's to the letter.
 
-use kedge_metadata_store::{FetchAsk, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch};
+use kedge_metadata_store::{FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch};
 use kedge_protocol::ErrorCode;
 
 use crate::epochs::EpochTable;
@@ -41,7 +41,7 @@ pub(crate) fn oldest_snapshot(
 }
 
 /// The answer to a Fetch whose format, topic ID and cluster ID have been checked.
-pub fn fetch_verdict(request: FetchAsk, view: &QuorumView<'_>) -> FetchVerdict {
+pub fn fetch_verdict(request: MetadataFetch, view: &QuorumView<'_>) -> FetchVerdict {
     if request.max_wait_ms < 0
         || request.fetch_offset < 0
         || request.last_fetched_epoch < 0
@@ -74,7 +74,7 @@ pub fn fetch_verdict(request: FetchAsk, view: &QuorumView<'_>) -> FetchVerdict {
     FetchVerdict::Records
 }
 
-fn needs_snapshot(request: FetchAsk, log_start_offset: i64, oldest: OffsetAndEpoch) -> bool {
+fn needs_snapshot(request: MetadataFetch, log_start_offset: i64, oldest: OffsetAndEpoch) -> bool {
     request.fetch_offset < log_start_offset
         || (request.fetch_offset == log_start_offset
             && log_start_offset == oldest.end_offset
@@ -167,7 +167,7 @@ mod tests {
 
     fn render(view: &QuorumView<'_>, requests: &[(i32, i64, i32)]) -> String {
         let lines = requests.iter().map(|(current_leader_epoch, fetch_offset, last_fetched_epoch)| {
-            let request = FetchAsk {
+            let request = MetadataFetch {
                 current_leader_epoch: *current_leader_epoch,
                 fetch_offset: *fetch_offset,
                 last_fetched_epoch: *last_fetched_epoch,
@@ -241,7 +241,8 @@ mod tests {
     fn an_epoch_between_the_snapshot_and_the_first_batch_diverges_at_the_snapshot() {
         let epochs = table(&[(5, 15)]);
         let view = leader(&epochs, 15, &[at(15, 3)]);
-        let request = FetchAsk { current_leader_epoch: 7, fetch_offset: 20, last_fetched_epoch: 4, max_wait_ms: 0 };
+        let request =
+            MetadataFetch { current_leader_epoch: 7, fetch_offset: 20, last_fetched_epoch: 4, max_wait_ms: 0 };
         assert_eq!(fetch_verdict(request, &view), FetchVerdict::Diverging(at(15, 3)));
     }
 
@@ -267,7 +268,7 @@ mod tests {
         }
         let fetch_offset = fetcher.len() as i64;
         let last_fetched_epoch = fetcher[fetcher.len() - 1];
-        let request = FetchAsk { current_leader_epoch: 7, fetch_offset, last_fetched_epoch, max_wait_ms: 0 };
+        let request = MetadataFetch { current_leader_epoch: 7, fetch_offset, last_fetched_epoch, max_wait_ms: 0 };
         let verdict = fetch_verdict(request, view);
         let is_right = match verdict {
             FetchVerdict::Records => shared == fetcher.len() && fetch_offset >= view.log_start_offset,

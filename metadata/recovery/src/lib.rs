@@ -1,5 +1,5 @@
 //! The rules for backups of the metadata and for the recovery of a quorum (`docs/recovery.md`,
-//! `docs/decisions/0037-recovering-the-quorum.md`). They do no I/O. A node's part is in `kedge_node::recovery`, and the commands are in
+//! `docs/decisions/quorum-recovery.md#recovering-the-quorum`). They do no I/O. A node's part is in `kedge_node::recovery`, and the commands are in
 //! `kedge_server::cli::metadata_quorum`.
 //!
 //! - [`backup`]: what one role of a node knows, and its format in files and responses. Begin here.

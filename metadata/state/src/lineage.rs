@@ -1,5 +1,5 @@
 //! The history of a metadata log, in a form that shows whether it continues another copy
-//! (`docs/decisions/0037-recovering-the-quorum.md`). Pure.
+//! (`docs/decisions/quorum-recovery.md#recovering-the-quorum`). Pure.
 //!
 //! Offsets and leader epochs do not show that, because controllers that start on old copies of their directories use them again. Every
 //! controller process also registers with a random ID. All of this is in Kafka's own records, so every log has a lineage, whoever wrote it.

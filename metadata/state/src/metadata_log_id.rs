@@ -1,7 +1,7 @@
 //! The ID of a metadata log. It tells apart two logs of one cluster, for example after controllers were formatted again.
 //!
 //! It is stored as a config of a broker that cannot exist, because Apache Kafka and earlier versions of Kedge keep that record in their
-//! snapshots. See `docs/decisions/0036-the-id-of-a-metadata-log.md`.
+//! snapshots. See `docs/decisions/quorum-recovery.md#the-id-of-a-metadata-log`.
 
 use std::{collections::BTreeSet, fmt};
 

@@ -3,7 +3,7 @@
 //!
 //! The broker config [`APACHE_RELEASE`] records the version of each broker that is, or was, an Apache Kafka broker older than 3.7.
 //! [`oldest_peer_version`] takes the minimum over those that are registered or still have replicas. See
-//! `docs/decisions/0018-old-brokers.md`.
+//! `docs/decisions/old-versions.md`.
 
 use std::{fmt, str::FromStr};
 

@@ -185,7 +185,7 @@ impl UndoFacts {
 /// What somebody else did to a znode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum TreeChange {
+pub enum ZnodeChange {
     /// It was not there before.
     Created,
     /// Its data changed.
@@ -200,7 +200,7 @@ pub struct ForeignWrite {
     /// The znode, below the chroot.
     pub path: String,
     /// What happened to it.
-    pub change: TreeChange,
+    pub change: ZnodeChange,
     /// ZooKeeper's transaction; none for a znode that is gone.
     pub mzxid: Option<i64>,
     /// When, by ZooKeeper's clock, ms since 1970; for a znode that is gone, when that was found.
@@ -211,9 +211,9 @@ pub struct ForeignWrite {
 impl fmt::Display for ForeignWrite {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let change = match self.change {
-            TreeChange::Created => "created",
-            TreeChange::Changed => "changed",
-            TreeChange::Deleted => "deleted",
+            ZnodeChange::Created => "created",
+            ZnodeChange::Changed => "changed",
+            ZnodeChange::Deleted => "deleted",
         };
         write!(f, "{} {change}", self.path)?;
         self.mzxid.map_or(Ok(()), |mzxid| write!(f, ", mzxid 0x{mzxid:x}"))

@@ -1,7 +1,7 @@
 //! What the metadata says about `kedge migrate undo`, which returns a finalized cluster to dual-write mode.
 //!
 //! Controllers read [`UndoFacts`] from the sidecar. Brokers cannot see the sidecar, so they get the address of ZooKeeper from a
-//! config record of an internal resource. See `docs/decisions/0025-undo-after-finalize.md`.
+//! config record of an internal resource. See `docs/decisions/undo.md`.
 
 pub use crate::sidecar::UndoFacts;
 use crate::{

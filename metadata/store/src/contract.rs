@@ -283,7 +283,7 @@ pub enum CampaignError {
     #[error(
         "a KRaft controller is the active controller of this ZooKeeper cluster (KRaft epoch {kraft_controller_epoch})"
     )]
-    KRaftRules {
+    HeldByQuorum {
         /// `kraftControllerEpoch` of `/controller`.
         kraft_controller_epoch: i32,
     },

@@ -11,7 +11,7 @@
 //! voter, so the operator can swap the two programs. To hand the quorum over, one follower is *released* into passive mode and replaced.
 //! The leader then commits a *seal*, after which its log takes no more records, and the other voters become passive. For the opposite
 //! direction, a majority of passive voters converts its logs in a *take*, and the remaining voters *rejoin*. `kedge_raft` carries the rules
-//! out, and `docs/decisions/0021-the-handover-of-the-quorum.md` has the reasons for this design.
+//! out, and `docs/decisions/handover.md` has the reasons for this design.
 //!
 //! # What it guarantees
 //!

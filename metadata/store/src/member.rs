@@ -53,7 +53,7 @@ pub struct StoredTopicId {
     /// When the znode was created, by ZooKeeper's clock.
     pub created_ms: i64,
     /// When `/brokers/topics` was created. It changes if the znodes are copied or restored one by one, and so does every czxid.
-    pub tree_created_ms: i64,
+    pub topics_znode_created_ms: i64,
     /// The znode was created with this ID, and has not been written since.
     pub is_original: bool,
 }
@@ -299,14 +299,14 @@ pub enum MigrationZnode {
 
 /// What cannot be copied to the metadata log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Uncarried {
+pub struct NotCopied {
     /// The topics whose deletion is pending.
     pub deletions: BTreeSet<String>,
-    /// The passwords in brokers' configs that cannot be decoded here, as [`Uncarried::password`] names them.
+    /// The passwords in brokers' configs that cannot be decoded here, as [`NotCopied::password`] names them.
     pub encoded_configs: BTreeSet<String>,
 }
 
-impl Uncarried {
+impl NotCopied {
     /// `broker` is an ID. For the default of all brokers, it is empty or `<default>`.
     pub fn password(broker: &str, key: &str) -> String {
         match broker {
@@ -318,7 +318,7 @@ impl Uncarried {
 
 /// The znodes that show who holds the controller role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct TreeControl {
+pub struct ControllerZnodes {
     /// The ID in `/cluster/id`, or why it cannot be decoded; none if the znode does not exist.
     pub cluster_id: Option<String>,
     /// `/controller`.
@@ -335,12 +335,12 @@ pub struct TreeControl {
 
 /// The metadata in ZooKeeper, as read in one pass.
 #[derive(Clone, Debug)]
-pub struct TreeListing {
+pub struct ZooKeeperListing {
     /// What it stands for. Partition epochs are dataVersions; a partition without a `state` has partition epoch −1, leader
     /// epoch −1, no leader and an empty ISR.
     pub image: Arc<Image>,
     /// What cannot be copied to the metadata log.
-    pub uncarried: Uncarried,
+    pub uncarried: NotCopied,
     /// Highest controller epoch in any `state` znode, −1 if there is none.
     pub highest_stamp: i32,
     /// The names of topics without an ID. In the image, each has no partitions, and an ID that no topic in a metadata log has.
@@ -393,7 +393,7 @@ pub struct PartitionPad {
 #[async_trait]
 pub trait Mirror: Send + Sync {
     /// Reads `/cluster/id`, `/controller`, `/controller_epoch`, `/migration` and the brokers' IDs.
-    async fn inspect(&self) -> Result<TreeControl, LoadError>;
+    async fn inspect(&self) -> Result<ControllerZnodes, LoadError>;
 
     /// The path of a znode that holds Kafka metadata; none if there is no such znode.
     async fn find_metadata(&self) -> Result<Option<String>, LoadError>;
@@ -403,7 +403,7 @@ pub trait Mirror: Send + Sync {
     async fn initialize(&self, cluster_id: &str, claimant: Claimant) -> Result<(), ClaimError>;
 
     /// Reads the metadata while the ZooKeeper controller is still active.
-    async fn stage(&self) -> Result<TreeListing, LoadError>;
+    async fn stage(&self) -> Result<ZooKeeperListing, LoadError>;
 
     /// Deposes the current controller: `/controller_epoch` + 1 and a persistent `/controller`, in one multi that applies only while
     /// `/controller_epoch` has this dataVersion (else [`ClaimError::Raced`]). If the same controller already holds a claim in this leader
@@ -421,7 +421,7 @@ pub trait Mirror: Send + Sync {
     async fn inherit_claim(&self, controller_id: BrokerId, kraft_epoch: KRaftEpoch) -> Result<Claim, ClaimError>;
 
     /// Re-reads under the claim, with a second listing of `/brokers/topics`: Apache's topic creation is not fenced.
-    async fn barrier_and_relist(&self, claim: &Claim) -> Result<TreeListing, LoadError>;
+    async fn barrier_and_relist(&self, claim: &Claim) -> Result<ZooKeeperListing, LoadError>;
 
     /// Writes records to ZooKeeper under the claim's fence. [`Outcome::Conflict`] means that there was an external write. None is
     /// overwritten before a listing has reported it.

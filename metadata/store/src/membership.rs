@@ -1,5 +1,5 @@
 //! The state machine of a broker process: which metadata source it follows, where it registers, and when it takes roles
-//! (`docs/decisions/0020-a-new-process-inherits-no-role.md`). Pure: the server and the simulations run the same code.
+//! (`docs/decisions/durability.md#a-new-process-inherits-no-role`). Pure: the server and the simulations run the same code.
 //!
 //! ```text
 //! ZooKeeper, unclean stop:  AwaitSessionExpiry ─▶ AwaitIsrRemoval ─▶ Register ─▶ AwaitRoles ─▶ Serve

@@ -65,7 +65,7 @@ pub struct LeaderAndEpoch {
 
 /// The fields of a Fetch request for the metadata log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FetchAsk {
+pub struct MetadataFetch {
     /// The leader epoch it believes in.
     pub current_leader_epoch: i32,
     /// Its log end offset.

@@ -1,6 +1,6 @@
 //! The real client: zookeeper-client behind [`Zk`].
 //!
-//! The five rules of `docs/decisions/0008-two-zookeeper-clients.md` live here: one-shot watches only; one connection of the
+//! The five rules of `docs/decisions/zookeeper-clients.md` live here: one-shot watches only; one connection of the
 //! library's at a time, and never its own reconnect; ZooKeeper 3.4 without creates in multis; a permit per operation in
 //! flight and nothing sent while not connected; only the servers end a session.
 
@@ -39,7 +39,7 @@ use self::{
     metrics::InFlight,
 };
 use crate::zk::{
-    CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvents, read_singly,
+    CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvents, read_singly,
 };
 
 /// Most operations in flight in one session.
@@ -82,10 +82,10 @@ impl ZkConnector for Ensemble {
 
 /// An ensemble in which nothing is created on connecting. If its chroot is missing, no znode is found.
 #[derive(Clone, Debug)]
-pub struct ExistingTree(pub Ensemble);
+pub struct ExistingChroot(pub Ensemble);
 
 #[async_trait]
-impl ZkConnector for ExistingTree {
+impl ZkConnector for ExistingChroot {
     async fn connect(&self) -> Result<(Arc<dyn Zk>, ZkEvents), ZkError> {
         self.0.new_session(false).await
     }
@@ -394,7 +394,7 @@ impl Zk for Session {
         Ok(names)
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         // A claim reads one znode, and must not wait for the server to say its version.
         let connection = if reads.len() > 1 { self.reads_many().await } else { None };
         let Some(connection) = connection else { return read_singly(self, reads).await };
@@ -490,12 +490,12 @@ fn result_of(result: MultiWriteResult) -> OpResult {
     }
 }
 
-fn found_of(result: MultiReadResult) -> Result<Option<Found>, ZkError> {
+fn found_of(result: MultiReadResult) -> Result<Option<ReadResult>, ZkError> {
     match result {
-        MultiReadResult::Data { data, stat } => Ok(Some(Found::Data(data, stat_of(&stat)))),
+        MultiReadResult::Data { data, stat } => Ok(Some(ReadResult::Data(data, stat_of(&stat)))),
         MultiReadResult::Children { mut children } => {
             children.sort();
-            Ok(Some(Found::Children(children)))
+            Ok(Some(ReadResult::Children(children)))
         }
         MultiReadResult::Error { err: Error::NoNode } => Ok(None),
         MultiReadResult::Error { err } => Err(classify(err)),

@@ -6,7 +6,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use crate::{
     follow::{Changes, Follow},
     reader::Reader,
-    tree::{self, ReadTree, Tree, read_image},
+    tree::{self, DecodedZnodes, Tree, read_image},
     zk::{Zk, ZkError},
     znodes,
 };
@@ -18,7 +18,7 @@ pub(crate) struct Followed {
     pub(crate) changes: Option<Box<dyn Changes>>,
     pub(crate) shadow: Tree,
     /// The shadow as it was decoded last, and the topics that have changed since.
-    decoded: Option<(ReadTree, BTreeSet<String>)>,
+    decoded: Option<(DecodedZnodes, BTreeSet<String>)>,
 }
 
 impl Followed {
@@ -68,7 +68,7 @@ impl Followed {
     }
 
     /// Decodes the shadow; of topics only those that have changed since it was decoded last.
-    pub(crate) fn decode(&mut self) -> ReadTree {
+    pub(crate) fn decode(&mut self) -> DecodedZnodes {
         let known = self.decoded.take().and_then(|(known, mut topics)| {
             topics.extend(self.shadow.children(znodes::DELETE_TOPICS));
             tree::merged(&known, read_image(&self.shadow.with_topics(&topics)), &topics)

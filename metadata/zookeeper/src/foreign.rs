@@ -22,7 +22,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use kedge_metadata_state::{
     Image, Record, TimestampMs, TopicId,
     records::MetadataRecord,
-    sidecar::{ForeignWrite, TreeChange},
+    sidecar::{ForeignWrite, ZnodeChange},
 };
 use kedge_metadata_store::KRaftEpoch;
 
@@ -132,9 +132,9 @@ impl ForeignWatch {
         for path in paths.into_iter().filter(|path| is_watched(path)) {
             let node = now.get(path);
             let change = match (before.get(path), node) {
-                (None, Some(_)) => TreeChange::Created,
-                (Some(_), None) => TreeChange::Deleted,
-                (Some(known), Some(node)) if differs(known, node) => TreeChange::Changed,
+                (None, Some(_)) => ZnodeChange::Created,
+                (Some(_), None) => ZnodeChange::Deleted,
+                (Some(known), Some(node)) if differs(known, node) => ZnodeChange::Changed,
                 _ => continue,
             };
             if !may_be_own_write(&in_doubt, path, node) {
@@ -173,10 +173,10 @@ impl ForeignWatch {
                 continue;
             }
             let change = match (node, op) {
-                (None, _) => TreeChange::Deleted,
-                (Some(_), Op::Delete { .. }) => TreeChange::Created,
-                (Some(node), _) if node.stat.czxid > mark.mzxid => TreeChange::Created,
-                (Some(_), _) => TreeChange::Changed,
+                (None, _) => ZnodeChange::Deleted,
+                (Some(_), Op::Delete { .. }) => ZnodeChange::Created,
+                (Some(node), _) if node.stat.czxid > mark.mzxid => ZnodeChange::Created,
+                (Some(_), _) => ZnodeChange::Changed,
             };
             foreign.push(foreign_write(path, change, node, now_ms));
         }
@@ -208,12 +208,12 @@ impl ForeignWatch {
 
     /// A subtree that came or went as a whole is one write, named by its top.
     fn add(&mut self, found: Vec<ForeignWrite>) {
-        let tops: BTreeSet<(String, TreeChange)> =
+        let tops: BTreeSet<(String, ZnodeChange)> =
             found.iter().map(|write| (write.path.clone(), write.change)).collect();
         let is_top = |write: &ForeignWrite| {
             let mut above = write.path.as_str();
             while let Some((parent, _)) = above.rsplit_once('/').filter(|(parent, _)| !parent.is_empty()) {
-                if write.change != TreeChange::Changed && tops.contains(&(parent.to_owned(), write.change)) {
+                if write.change != ZnodeChange::Changed && tops.contains(&(parent.to_owned(), write.change)) {
                     return false;
                 }
                 above = parent;
@@ -320,7 +320,7 @@ fn differs(known: &ZNode, now: &ZNode) -> bool {
     is_another || known.stat.zk_version != now.stat.zk_version || known.data != now.data
 }
 
-fn foreign_write(path: &str, change: TreeChange, node: Option<&ZNode>, now_ms: TimestampMs) -> ForeignWrite {
+fn foreign_write(path: &str, change: ZnodeChange, node: Option<&ZNode>, now_ms: TimestampMs) -> ForeignWrite {
     let mzxid = node.map(|node| node.stat.mzxid).filter(|mzxid| *mzxid > 0);
     let at = node.map(|node| node.stat.mtime_ms).filter(|mtime_ms| *mtime_ms > 0).unwrap_or(now_ms);
     ForeignWrite { path: path.to_owned(), change, mzxid, at }

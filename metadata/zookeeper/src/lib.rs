@@ -64,7 +64,7 @@ pub mod users;
 pub mod zk;
 pub mod znodes;
 
-pub use client::{Access, AccessError, ClientMetrics, Ensemble, ExistingTree, prepare_kerberos};
+pub use client::{Access, AccessError, ClientMetrics, Ensemble, ExistingChroot, prepare_kerberos};
 pub use member::ZooKeeperMember;
 pub use mirror::ZooKeeperMirror;
 pub use reader::read_as_it_is;

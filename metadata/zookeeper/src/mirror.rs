@@ -1,5 +1,5 @@
 //! [`ZooKeeperMirror`]: everything that the quorum reads and writes in ZooKeeper during a migration
-//! (`docs/decisions/0004-the-switch.md`).
+//! (`docs/decisions/migration.md`).
 //!
 //! The driver decides when each call is made, and `migration/src/decide/mirror.rs` has the main argument for
 //! dual-write. This module guarantees that a call changes ZooKeeper only under the latest claim, and only in the right
@@ -34,7 +34,7 @@
 //! nothing and reports a conflict, so that the driver can record it first. After any failure the next call reads again.
 //! A plan that stops half-way leaves valid znodes ([`crate::plan`]).
 //!
-//! The tests in `tests/it/move_model.rs` lose each message of a claim in turn, and race claims against each other.
+//! The tests in `tests/it/migration_model.rs` lose each message of a claim in turn, and race claims against each other.
 
 mod control;
 
@@ -51,8 +51,8 @@ use kedge_metadata_state::{
     image::TopicImage,
 };
 use kedge_metadata_store::{
-    Claim, ClaimError, Claimant, CommitError, Held, KRaftEpoch, LoadError, Mirror, MirrorPlan, Outcome, PartitionPad,
-    Position, Progress, TreeControl, TreeListing,
+    Claim, ClaimError, Claimant, CommitError, ControllerZnodes, Held, KRaftEpoch, LoadError, Mirror, MirrorPlan,
+    Outcome, PartitionPad, Position, Progress, ZooKeeperListing,
 };
 use tokio::sync::Mutex;
 
@@ -69,7 +69,7 @@ use crate::{
     reader::Reader,
     store::{can_hold, now_ms},
     takeover::{create_placeholder, depose, epoch_of, release},
-    tree::{self, ReadTree, Tree},
+    tree::{self, DecodedZnodes, Tree},
     zk::{Op, Zk, ZkError, ZkEvents},
     znodes,
 };
@@ -190,7 +190,7 @@ impl ZooKeeperMirror {
         }
     }
 
-    async fn read(&self, state: &mut State, zk: &Arc<dyn Zk>) -> Result<TreeListing, LoadError> {
+    async fn read(&self, state: &mut State, zk: &Arc<dyn Zk>) -> Result<ZooKeeperListing, LoadError> {
         self.refresh(state, zk).await?;
         decode(state)
     }
@@ -269,7 +269,7 @@ fn next_pads(shadow: &Tree, pending: &mut VecDeque<(&String, &PartitionPad)>) ->
     lanes
 }
 
-fn decode(state: &mut State) -> Result<TreeListing, LoadError> {
+fn decode(state: &mut State) -> Result<ZooKeeperListing, LoadError> {
     let mut read = state.tree.decode();
     add_topics_without_id(&mut read);
     read.bad.append(&mut read.unusable);
@@ -278,7 +278,7 @@ fn decode(state: &mut State) -> Result<TreeListing, LoadError> {
     }
     // A partition without a `state` stays what it is: the copy gives it a leader, and the mirror then creates the znode.
     state.image = Some(read.image.clone());
-    Ok(TreeListing {
+    Ok(ZooKeeperListing {
         image: Arc::new(read.image),
         uncarried: read.uncarried,
         highest_stamp: read.highest_stamp,
@@ -290,7 +290,7 @@ fn decode(state: &mut State) -> Result<TreeListing, LoadError> {
 /// An old tool that creates or changes a topic writes its znode without an ID. Such a topic gets an ID here that no
 /// topic of the quorum has. The next difference therefore deletes its znodes, and writes those of the quorum's topic of
 /// that name, if there is one.
-fn add_topics_without_id(read: &mut ReadTree) {
+fn add_topics_without_id(read: &mut DecodedZnodes) {
     for (number, topic_name) in (0_u32..).zip(&read.topics_without_id) {
         let mut bytes = [0xff; 16];
         bytes[12..].copy_from_slice(&number.to_be_bytes());
@@ -331,7 +331,7 @@ async fn look_at_topics(state: &mut State, zk: &Arc<dyn Zk>) -> Result<(), ZkErr
 
 #[async_trait]
 impl Mirror for ZooKeeperMirror {
-    async fn inspect(&self) -> Result<TreeControl, LoadError> {
+    async fn inspect(&self) -> Result<ControllerZnodes, LoadError> {
         let mut state = self.state.lock().await;
         let (zk, _) = self.any_session(&mut state).await?;
         inspect(&zk).await
@@ -352,7 +352,7 @@ impl Mirror for ZooKeeperMirror {
         initialize::initialize(&zk, cluster_id, claimant).await
     }
 
-    async fn stage(&self) -> Result<TreeListing, LoadError> {
+    async fn stage(&self) -> Result<ZooKeeperListing, LoadError> {
         let mut state = self.state.lock().await;
         let (zk, _) = self.any_session(&mut state).await?;
         self.read(&mut state, &zk).await
@@ -412,7 +412,7 @@ impl Mirror for ZooKeeperMirror {
         Ok(claim)
     }
 
-    async fn barrier_and_relist(&self, claim: &Claim) -> Result<TreeListing, LoadError> {
+    async fn barrier_and_relist(&self, claim: &Claim) -> Result<ZooKeeperListing, LoadError> {
         let mut state = self.state.lock().await;
         let zk = self.session(&mut state).await?;
         // A multi is ordered after everything that was committed before it, so the following reads are current. If a

@@ -12,7 +12,7 @@ use tokio::sync::{Notify, mpsc};
 use crate::{
     tree_model::{SessionId, TreeModel, WatchKind},
     zk::{
-        CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents,
+        CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents,
         read_singly,
     },
 };
@@ -330,7 +330,7 @@ impl Zk for ModelSession {
         Ok(names)
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         // As real servers: those that take no create in a multi take no reads in one.
         if !self.cluster.creates_in_multi {
             return read_singly(self, reads).await;
@@ -340,9 +340,9 @@ impl Zk for ModelSession {
         let answers = reads.iter().map(|read| {
             let (path, found) = match read {
                 Read::Data(path) => {
-                    (path, shared.tree.node(path).map(|node| Found::Data(node.data.clone(), node.stat)))
+                    (path, shared.tree.node(path).map(|node| ReadResult::Data(node.data.clone(), node.stat)))
                 }
-                Read::Children(path) => (path, shared.tree.children(path).map(Found::Children)),
+                Read::Children(path) => (path, shared.tree.children(path).map(ReadResult::Children)),
             };
             if found.is_some() {
                 shared.edit_after_read(self.process, path);

@@ -10,7 +10,7 @@ use kedge_metadata_store::LoadError;
 use crate::{
     reader::Reader,
     topic_ids,
-    tree::{ReadTree, Tree, read_image},
+    tree::{DecodedZnodes, Tree, read_image},
     zk::{CreateKind, Op, Zk, ZkConnector, ZkError},
     znodes::{self, OfflineLock, TopicZnode},
 };
@@ -111,7 +111,7 @@ pub async fn replace_lock(
 }
 
 /// Reads and decodes all metadata. A topic without an ID gets the one that every Kedge node derives for it, in the result only.
-pub async fn read_metadata(connector: &dyn ZkConnector) -> Result<ReadTree, ZkError> {
+pub async fn read_metadata(connector: &dyn ZkConnector) -> Result<DecodedZnodes, ZkError> {
     let tree = in_session(connector, async |zk| {
         let mut tree = Reader { zk, watches: None }.read_all().await?;
         let mut without_id = tree.children(znodes::TOPICS);

@@ -140,7 +140,7 @@ pub enum Read {
 
 /// What a read found.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Found {
+pub enum ReadResult {
     /// Data and Stat.
     Data(Vec<u8>, Stat),
     /// Names of the children, sorted.

@@ -8,7 +8,7 @@ use crate::{
     security,
     tasks::outcome,
     tree::Tree,
-    zk::{Found, Read, Stat, Zk, ZkConnector, ZkError, read_one},
+    zk::{Read, ReadResult, Stat, Zk, ZkConnector, ZkError, read_one},
     znodes::{self, Subject, TopicZnode},
 };
 
@@ -264,9 +264,9 @@ impl Reader<'_> {
             })?;
             for (read, found) in reads.into_iter().zip(answers) {
                 match (read, found) {
-                    (Read::Data(path), Some(Found::Data(data, stat))) => tree.insert(path, data, stat),
+                    (Read::Data(path), Some(ReadResult::Data(data, stat))) => tree.insert(path, data, stat),
                     (Read::Data(path), _) => tree.remove(&path),
-                    (Read::Children(path), Some(Found::Children(names))) => {
+                    (Read::Children(path), Some(ReadResult::Children(names))) => {
                         tree_parent(tree, &path);
                         lists.push((path, names));
                     }
@@ -301,7 +301,7 @@ fn tree_parent(tree: &mut Tree, path: &str) {
     }
 }
 
-async fn read_and_watch(zk: &dyn Zk, read: &Read) -> Result<Option<Found>, ZkError> {
+async fn read_and_watch(zk: &dyn Zk, read: &Read) -> Result<Option<ReadResult>, ZkError> {
     loop {
         match (read_one(zk, read, true).await?, read) {
             // Absent: watch for its creation; if it was created in between, read it after all.

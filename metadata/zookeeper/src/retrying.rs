@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 
-use crate::zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkError};
+use crate::zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkError};
 
 /// How often a read whose answer was lost is asked again: what kills every connection that asks it never gets one.
 const LOST_ANSWERS_MAX: usize = 10;
@@ -67,7 +67,7 @@ impl Zk for Retrying {
         self.read(|| self.0.children(path, watch)).await
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         self.read(|| self.0.read_many(reads)).await
     }
 

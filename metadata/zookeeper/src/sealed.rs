@@ -8,7 +8,7 @@ use kedge_security::password_encoder::{PasswordEncoder, is_encoded, is_password}
 
 use crate::{
     follow::{Changes, Follow},
-    zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvents},
+    zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
 };
 
@@ -110,10 +110,10 @@ impl Zk for SealedSession {
         self.zk.children(path, watch).await
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         let mut found = self.zk.read_many(reads).await?;
         for (read, found) in reads.iter().zip(&mut found) {
-            if let (Read::Data(path), Some(Found::Data(data, _))) = (read, found) {
+            if let (Read::Data(path), Some(ReadResult::Data(data, _))) = (read, found) {
                 *data = self.open(path, std::mem::take(data));
             }
         }

@@ -19,7 +19,7 @@ use crate::{
     member::create_missing,
     notices::expired_times,
     store::now_ms,
-    zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
+    zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
     znodes::{self, is_of_acls},
 };
 
@@ -268,7 +268,7 @@ impl Zk for Session {
         }
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         let is_there = |(Read::Data(path) | Read::Children(path)): &Read| is_of_acls(path);
         if !reads.iter().any(is_there) {
             return self.tree.read_many(reads).await;

@@ -1,5 +1,5 @@
 //! Takes `/controller` away from its holder: the successor's half of a rollback (Back5 in
-//! `docs/decisions/0004-the-switch.md`), the same step without a successor, and the end of a broker's term.
+//! `docs/decisions/migration.md`), the same step without a successor, and the end of a broker's term.
 //!
 //! `migration/src/decide/back.rs` has the argument for the rollback. It relies on [`take_over`] for three things.
 //!
@@ -22,7 +22,7 @@
 //! 3.4 the successor's create is a second request, so another broker can win in between. The epoch is already raised by
 //! then, so that broker is as good a controller.
 //!
-//! See `a_late_take_over_leaves_the_claim_of_the_next_migration` and its neighbours in `tests/it/move_model.rs`.
+//! See `a_late_take_over_leaves_the_claim_of_the_next_migration` and its neighbours in `tests/it/migration_model.rs`.
 
 use std::sync::Arc;
 

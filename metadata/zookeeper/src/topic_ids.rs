@@ -42,12 +42,12 @@ fn id_in(tree: &Tree, topic_name: &str, written: Option<TopicId>) -> Option<Stor
     });
     // A controller that invents an id for an existing topic has to write the znode, which raises its version.
     let is_original = written.is_some() && topic.stat.zk_version == 0;
-    let tree_created_ms = tree.get(znodes::TOPICS)?.stat.ctime_ms;
+    let topics_znode_created_ms = tree.get(znodes::TOPICS)?.stat.ctime_ms;
     Some(StoredTopicId {
         topic_id,
         czxid: topic.stat.czxid,
         created_ms: topic.stat.ctime_ms,
-        tree_created_ms,
+        topics_znode_created_ms,
         is_original,
     })
 }

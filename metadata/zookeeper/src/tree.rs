@@ -14,7 +14,7 @@ use kedge_metadata_state::{
     image::{ConfigResource, ConfigResourceType, PartitionImage, TopicImage, topics::DIRECTORY_MIGRATING},
     sidecar::ReassignmentRequest,
 };
-use kedge_metadata_store::{BadContent, ControllerZnode, MigrationZnode, Uncarried};
+use kedge_metadata_store::{BadContent, ControllerZnode, MigrationZnode, NotCopied};
 
 use crate::{
     ops::Stat,
@@ -129,7 +129,7 @@ impl Tree {
 
 /// The decoded content of a [`Tree`].
 #[derive(Clone, Debug)]
-pub struct ReadTree {
+pub struct DecodedZnodes {
     /// Everything that could be read.
     pub image: Image,
     /// Znodes that could not, and that a controller cannot work without.
@@ -140,18 +140,18 @@ pub struct ReadTree {
     /// Topics that no controller has given an id yet. They are not in the image.
     pub topics_without_id: Vec<String>,
     /// What this version cannot migrate.
-    pub uncarried: Uncarried,
+    pub uncarried: NotCopied,
     /// Highest controller epoch in any `state`, −1 if there is none.
     pub highest_stamp: i32,
 }
 
 /// Decodes all znodes.
-pub fn read_image(tree: &Tree) -> ReadTree {
+pub fn read_image(tree: &Tree) -> DecodedZnodes {
     let mut image = Image::empty(Dialect::ZOOKEEPER);
     let mut reader = Reader { tree, bad: Vec::new() };
     let mut unusable = Vec::new();
     let mut topics_without_id = Vec::new();
-    let mut uncarried = Uncarried::default();
+    let mut uncarried = NotCopied::default();
 
     for broker_id in tree.children(znodes::BROKER_IDS) {
         let path = format!("{}/{broker_id}", znodes::BROKER_IDS);
@@ -212,14 +212,14 @@ pub fn read_image(tree: &Tree) -> ReadTree {
     image.security = security;
     unusable.extend(bad);
     uncarried.encoded_configs = encoded_passwords(&image).collect();
-    ReadTree { image, bad: reader.bad, unusable, topics_without_id, uncarried, highest_stamp: highest_stamp(tree) }
+    DecodedZnodes { image, bad: reader.bad, unusable, topics_without_id, uncarried, highest_stamp: highest_stamp(tree) }
 }
 
 /// Merges topics that were decoded again into an earlier result. None if that could differ from decoding everything.
 /// `part` was decoded from znodes without the other topics.
-pub fn merged(known: &ReadTree, part: ReadTree, topic_names: &BTreeSet<String>) -> Option<ReadTree> {
+pub fn merged(known: &DecodedZnodes, part: DecodedZnodes, topic_names: &BTreeSet<String>) -> Option<DecodedZnodes> {
     let is_plain =
-        |read: &ReadTree| read.bad.is_empty() && read.unusable.is_empty() && read.topics_without_id.is_empty();
+        |read: &DecodedZnodes| read.bad.is_empty() && read.unusable.is_empty() && read.topics_without_id.is_empty();
     if !is_plain(known) || !is_plain(&part) {
         return None;
     }
@@ -242,7 +242,7 @@ pub fn merged(known: &ReadTree, part: ReadTree, topic_names: &BTreeSet<String>) 
         configs.by_resource.keys().filter(|resource| is_broker(resource)).cloned().collect();
     brokers.iter().for_each(|resource| drop(configs.by_resource.remove(resource)));
     configs.by_resource.extend(part.image.configs.by_resource.clone());
-    Some(ReadTree {
+    Some(DecodedZnodes {
         image: Image { topics, configs, ..part.image },
         highest_stamp: known.highest_stamp.max(part.highest_stamp),
         ..part
@@ -380,7 +380,7 @@ fn encoded_passwords(image: &Image) -> impl Iterator<Item = String> {
     let configs = image.configs.by_resource.iter();
     configs.filter(|(resource, _)| resource.resource_type == ConfigResourceType::Broker).flat_map(|(broker, config)| {
         let encoded = config.iter().filter(|(_, value)| znodes::is_encoded_password(value));
-        encoded.map(|(key, _)| Uncarried::password(&broker.resource_name, key))
+        encoded.map(|(key, _)| NotCopied::password(&broker.resource_name, key))
     })
 }
 

@@ -2,14 +2,14 @@
 //! implement it, so that every store test runs on either.
 //!
 //! One [`Zk`] is one session, through all its connections. Only the servers end it, and then a new one comes from the
-//! [`ZkConnector`] (rule 5 of `docs/decisions/0008-two-zookeeper-clients.md`). Watches are one-shot (rule 1): after a [`ZkEvent::Changed`] the path is watched again by reading it
+//! [`ZkConnector`] (rule 5 of `docs/decisions/zookeeper-clients.md`). Watches are one-shot (rule 1): after a [`ZkEvent::Changed`] the path is watched again by reading it
 //! again.
 
 use async_trait::async_trait;
 use futures_util::future::try_join_all;
 use tokio::sync::mpsc;
 
-pub use crate::ops::{CreateKind, ExpectedVersion, Found, MultiError, Op, OpResult, Read, Stat, ZkError};
+pub use crate::ops::{CreateKind, ExpectedVersion, MultiError, Op, OpResult, Read, ReadResult, Stat, ZkError};
 
 /// What a session tells unasked.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ pub trait Zk: Send + Sync {
 
     /// Many reads, answered in order; none for a znode that does not exist. One request where the server takes such
     /// (ZooKeeper 3.6 and newer), else one for each.
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError>;
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError>;
 
     /// Applies all or nothing. Must not hold a create where [`Zk::creates_in_multi`] is false.
     async fn multi(&self, ops: Vec<Op>) -> Result<Vec<OpResult>, MultiError>;
@@ -69,15 +69,15 @@ pub trait Zk: Send + Sync {
 }
 
 /// [`Zk::read_many`] with a request for each.
-pub(crate) async fn read_singly(zk: &dyn Zk, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+pub(crate) async fn read_singly(zk: &dyn Zk, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
     try_join_all(reads.iter().map(|read| read_one(zk, read, false))).await
 }
 
 /// One read. A watch on a znode that does not exist is not set.
-pub(crate) async fn read_one(zk: &dyn Zk, read: &Read, watch: bool) -> Result<Option<Found>, ZkError> {
+pub(crate) async fn read_one(zk: &dyn Zk, read: &Read, watch: bool) -> Result<Option<ReadResult>, ZkError> {
     let found = match read {
-        Read::Data(path) => zk.get(path, watch).await.map(|(data, stat)| Found::Data(data, stat)),
-        Read::Children(path) => zk.children(path, watch).await.map(Found::Children),
+        Read::Data(path) => zk.get(path, watch).await.map(|(data, stat)| ReadResult::Data(data, stat)),
+        Read::Children(path) => zk.children(path, watch).await.map(ReadResult::Children),
     };
     match found {
         Ok(found) => Ok(Some(found)),

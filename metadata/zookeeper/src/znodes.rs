@@ -160,7 +160,7 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
         listeners,
         features,
         rack: document.get("rack").and_then(Value::as_str).map(str::to_owned),
-        // A broker whose ephemeral is there is never fenced, and is pushed its metadata (docs/decisions/0001).
+        // A broker whose ephemeral is there is never fenced, and is pushed its metadata (docs/decisions/metadata-records.md).
         fenced: false,
         in_controlled_shutdown: false,
         is_migrating_zk_broker: true,

@@ -75,7 +75,7 @@ impl Controllers {
                 Err(error) => return Heard::Problem(error.to_string()),
             };
             match leader {
-                Some((_, leader)) => Heard::Ask(vec![leader]),
+                Some((_, leader)) => Heard::BalanceRequest(vec![leader]),
                 None => Heard::Problem(format!("{address}: does not know the active controller")),
             }
         };
@@ -138,7 +138,7 @@ pub enum Heard<T> {
     /// The node is the active controller, and this is its answer.
     Answer(T),
     /// The node redirects to these addresses, which are asked next.
-    Ask(Vec<String>),
+    BalanceRequest(Vec<String>),
     /// The node did not answer, or does not know the active controller.
     Problem(String),
 }
@@ -164,7 +164,7 @@ pub async fn search<T>(
             }
             match look(address).await {
                 Heard::Answer(answer) => return Ok(answer),
-                Heard::Ask(nearer) => nearer.into_iter().rev().for_each(|address| queue.push_front(address)),
+                Heard::BalanceRequest(nearer) => nearer.into_iter().rev().for_each(|address| queue.push_front(address)),
                 Heard::Problem(problem) => problems.push(problem),
             }
         }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use kedge_client::tool::{ToolError, in_file, jvm_options, read_properties};
 use kedge_config::{
-    Found, create_private_file,
+    DirectoryState, create_private_file,
     kraft::{Converted, Node, NodeFile, ZooKeeperBroker},
 };
 use kedge_inspect::converted_file;
@@ -39,7 +39,7 @@ pub struct ConvertedNode {
 /// Converts the file `from`.
 pub fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, ToolError> {
     let mut properties = read_properties(from)?;
-    properties.settle_directories(Found::under).map_err(in_file(from))?;
+    properties.settle_directories(DirectoryState::under).map_err(in_file(from))?;
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
     let stored_id = stored_node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
     let is_node_file = file.is_kraft || properties.get("zookeeper.connect").is_some();

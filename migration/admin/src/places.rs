@@ -22,7 +22,7 @@ use crate::{
 /// How long to search for the active controller. An election takes a few seconds.
 pub const SEARCH_TIMEOUT: Duration = Duration::from_secs(15);
 /// How long reading ZooKeeper may take.
-pub const TREE_TIMEOUT: Duration = Duration::from_secs(60);
+pub const ZOOKEEPER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The addresses and credentials from a command's options and the files that they name.
 #[derive(Clone, Debug)]

@@ -10,7 +10,7 @@ use kedge_admin::{
     controllers::{Heard, search, voters},
     logins::{LoginArgs, Logins},
 };
-use kedge_balance::report::{Activity, Ask, MoveView, MovingView, PlanView, Status, Told};
+use kedge_balance::report::{Activity, BalanceRequest, BalanceResponse, MoveView, MovingView, PlanView, Status};
 use kedge_client::{servers, tool::ToolError};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::node_api::{NodeReply, NodeRequest};
@@ -108,27 +108,29 @@ pub fn main(command: &BalanceCommand) -> ExitCode {
 async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, ToolError> {
     let (bootstrap, ask, is_json) = match command {
         BalanceCommand::Plan(PlanArgs { show, drain }) => {
-            (&show.bootstrap, Ask::Plan { drain: drain.clone() }, show.json)
+            (&show.bootstrap, BalanceRequest::Plan { drain: drain.clone() }, show.json)
         }
-        BalanceCommand::Status(show) => (&show.bootstrap, Ask::Status, show.json),
+        BalanceCommand::Status(show) => (&show.bootstrap, BalanceRequest::Status, show.json),
         BalanceCommand::Start(StartArgs { bootstrap, drain }) => {
-            (bootstrap, Ask::Start { drain: drain.clone() }, false)
+            (bootstrap, BalanceRequest::Start { drain: drain.clone() }, false)
         }
         BalanceCommand::Stop(StopArgs { bootstrap, drain, cancel }) => {
-            (bootstrap, Ask::Stop { drain: drain.clone(), cancel: *cancel }, false)
+            (bootstrap, BalanceRequest::Stop { drain: drain.clone(), cancel: *cancel }, false)
         }
     };
     let named = bootstrap.bootstrap_server.as_deref().or(bootstrap.bootstrap_controller.as_deref()).unwrap_or_default();
     let logins = bootstrap.logins.resolve()?;
     let told = find_and_ask(&logins, &servers::resolve(named)?, bootstrap.bootstrap_server.is_some(), &ask).await?;
     match told {
-        Told::Status(status) if is_json => print_json(out, &status)?,
-        Told::Plan(plan) if is_json => print_json(out, &plan)?,
-        Told::Status(status) => write!(out, "{}", status_screen(&status))?,
-        Told::Plan(plan) => write!(out, "{}", plan_screen(&plan))?,
-        Told::Done(text) => write!(out, "{}", view::wrapped("", &text))?,
-        Told::Traffic(_) | Told::Logs(_) => return Err(ToolError::new("unexpected response: it is a broker's report")),
-        Told::Refused(why) => {
+        BalanceResponse::Status(status) if is_json => print_json(out, &status)?,
+        BalanceResponse::Plan(plan) if is_json => print_json(out, &plan)?,
+        BalanceResponse::Status(status) => write!(out, "{}", status_screen(&status))?,
+        BalanceResponse::Plan(plan) => write!(out, "{}", plan_screen(&plan))?,
+        BalanceResponse::Done(text) => write!(out, "{}", view::wrapped("", &text))?,
+        BalanceResponse::Traffic(_) | BalanceResponse::Logs(_) => {
+            return Err(ToolError::new("unexpected response: it is a broker's report"));
+        }
+        BalanceResponse::Refused(why) => {
             write!(out, "{}", view::wrapped("refused: ", &why))?;
             return Ok(Exit::Blocked);
         }
@@ -137,7 +139,12 @@ async fn run(command: &BalanceCommand, out: &mut impl Write) -> Result<Exit, Too
 }
 
 /// Finds the active controller, starting from the `named` nodes, and sends it the request.
-async fn find_and_ask(logins: &Logins, named: &[String], are_brokers: bool, ask: &Ask) -> Result<Told, ToolError> {
+async fn find_and_ask(
+    logins: &Logins,
+    named: &[String],
+    are_brokers: bool,
+    ask: &BalanceRequest,
+) -> Result<BalanceResponse, ToolError> {
     let request = NodeRequest::Balance(ask.clone());
     // Tracks which addresses need the controller login. A broker redirects to a broker or lists the voters; a controller names another.
     let controllers = RefCell::new(BTreeSet::new());
@@ -148,13 +155,13 @@ async fn find_and_ask(logins: &Logins, named: &[String], are_brokers: bool, ask:
             Ok(NodeReply::Balance(told)) => Heard::Answer(told),
             Ok(NodeReply::NotActive { leader: Some((_, leader)) }) => {
                 controllers.borrow_mut().extend(is_controller.then(|| leader.clone()));
-                Heard::Ask(vec![leader])
+                Heard::BalanceRequest(vec![leader])
             }
             // The node is a broker that follows a quorum, so ask it for the voters.
             Ok(_) => match voters(connector, &address).await {
                 Ok(voters) => {
                     controllers.borrow_mut().extend(voters.values().cloned());
-                    Heard::Ask(voters.into_values().collect())
+                    Heard::BalanceRequest(voters.into_values().collect())
                 }
                 Err(problem) => Heard::Problem(problem.to_string()),
             },
@@ -249,14 +256,14 @@ fn bytes(count: u64) -> String {
 #[cfg(test)]
 mod tests {
     use kedge_balance::{
-        Goal, Why,
-        report::{BrokerView, Named, RefusalView, Wait},
+        Goal, RefusalReason,
+        report::{BrokerView, PartitionName, RefusalView, Wait},
     };
 
     use super::*;
 
-    fn named(partition: i32) -> Named {
-        Named { topic: "orders".to_owned(), partition }
+    fn named(partition: i32) -> PartitionName {
+        PartitionName { topic: "orders".to_owned(), partition }
     }
 
     /// Covers everything that the text output can show.
@@ -264,7 +271,8 @@ mod tests {
     fn screens() {
         let step =
             MoveView { partition: named(3), goal: Goal::Leave, from: 4, to: 1, replicas: vec![1, 2], bytes: 3 << 30 };
-        let refusal = RefusalView { goal: Goal::Leave, why: Why::NoRoom, broker: 4, first: Some(named(5)), count: 7 };
+        let refusal =
+            RefusalView { goal: Goal::Leave, why: RefusalReason::NoRoom, broker: 4, first: Some(named(5)), count: 7 };
         let ahead =
             PlanView { count: 1, bytes: 3 << 30, least_bytes: 3 << 30, moves: vec![step], refusals: vec![refusal] };
         let bytes = Some(1 << 33);

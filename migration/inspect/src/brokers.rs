@@ -6,7 +6,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     apache_brokers::ApacheFindings,
     decide::BrokerKind,
-    node_api::{ARMED_ALREADY, ArmCommand, NoAnswer, NodeDescription, NodeReply, NodeRequest, ProblemView},
+    node_api::{ARMED_ALREADY, NoAnswer, NodeDescription, NodeReply, NodeRequest, ProblemView, SettingsCommand},
     runtime::ports::Silence,
 };
 use kedge_net::{
@@ -27,7 +27,7 @@ const SEND_SETTINGS_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Clone, Debug)]
 pub struct AskedBroker {
     /// How and where it answered.
-    pub way: Option<(SharedConnector, String)>,
+    pub connection: Option<(SharedConnector, String)>,
     /// What it said, or why it could not be asked.
     pub answer: Result<Box<NodeDescription>, NoAnswer>,
     /// What is known of it, if it answered as Apache Kafka.
@@ -68,21 +68,25 @@ async fn ask_broker(connectors: &Connectors, broker_id: BrokerId, broker: &Broke
             let address = endpoint.address();
             match describe(connector, broker_id, &address, ASK_TIMEOUT).await {
                 Ok(node) => {
-                    return AskedBroker { way: Some((connector.clone(), address)), answer: Ok(node), apache: None };
+                    return AskedBroker {
+                        connection: Some((connector.clone(), address)),
+                        answer: Ok(node),
+                        apache: None,
+                    };
                 }
                 Err(Silence { why, apache: Some(broker), .. }) => {
                     let found = apache::inspect(connector, broker_id, &address, broker).await;
-                    return AskedBroker { way: None, answer: Err(NoAnswer(why)), apache: Some(found) };
+                    return AskedBroker { connection: None, answer: Err(NoAnswer(why)), apache: Some(found) };
                 }
                 Err(silence) => silences.push(silence.why),
             }
         }
         if !silences.is_empty() {
-            return AskedBroker { way: None, answer: Err(NoAnswer(silences.join("; "))), apache: None };
+            return AskedBroker { connection: None, answer: Err(NoAnswer(silences.join("; "))), apache: None };
         }
     }
     AskedBroker {
-        way: None,
+        connection: None,
         answer: Err(NoAnswer::new(
             "the broker has no listener whose security protocol is configured in --command-config",
         )),
@@ -137,7 +141,7 @@ pub async fn describe(
 
 /// Why a broker did not get the migration settings.
 #[derive(Debug, thiserror::Error)]
-pub enum ArmError {
+pub enum SendSettingsError {
     /// It has refused them, for these reasons.
     #[error("broker {0} rejected the migration settings: {1}")]
     Refused(BrokerId, String),
@@ -154,22 +158,22 @@ pub enum ArmError {
 ///
 /// # Errors
 /// The reason of each broker that refused or could not be asked. The others have the settings.
-pub async fn arm_brokers(
+pub async fn send_settings(
     brokers: &BTreeMap<BrokerId, AskedBroker>,
-    command: &ArmCommand,
-) -> Result<Vec<BrokerId>, Vec<ArmError>> {
+    command: &SettingsCommand,
+) -> Result<Vec<BrokerId>, Vec<SendSettingsError>> {
     let (mut armed, mut problems) = (Vec::new(), Vec::new());
     for (broker_id, asked) in brokers {
-        let Some((connector, address)) = &asked.way else { continue };
+        let Some((connector, address)) = &asked.connection else { continue };
         match call(connector, address, &NodeRequest::Arm(command.clone()), SEND_SETTINGS_TIMEOUT).await {
             Ok(NodeReply::Done { text }) if text == ARMED_ALREADY => {}
             Ok(NodeReply::Done { .. }) => armed.push(*broker_id),
             Ok(NodeReply::Refused { problems: why }) => {
                 let why: Vec<String> = why.iter().map(refusal).collect();
-                problems.push(ArmError::Refused(*broker_id, why.join("; ")));
+                problems.push(SendSettingsError::Refused(*broker_id, why.join("; ")));
             }
-            Ok(_) => problems.push(ArmError::UnexpectedResponse(*broker_id, address.clone())),
-            Err(error) => problems.push(ArmError::Call(*broker_id, error)),
+            Ok(_) => problems.push(SendSettingsError::UnexpectedResponse(*broker_id, address.clone())),
+            Err(error) => problems.push(SendSettingsError::Call(*broker_id, error)),
         }
     }
     if problems.is_empty() { Ok(armed) } else { Err(problems) }

@@ -8,7 +8,7 @@ use kedge_tree_reader::{DecodeError, Summary, summary::is_scram, unescaped};
 const DEFAULT_ENTITY: &str = "<default>";
 
 /// Adds ACLs, quotas, SCRAM users and tokens. Returns the entries that cannot be decoded.
-pub(crate) fn add(summary: &Summary, tree: &mut verify::TreeSummary) -> Vec<BadContent> {
+pub(crate) fn add(summary: &Summary, tree: &mut verify::ZnodeSummary) -> Vec<BadContent> {
     let mut bad = Vec::new();
     for acl in &summary.acls {
         let words = AclWords {
@@ -38,7 +38,7 @@ pub(crate) fn add(summary: &Summary, tree: &mut verify::TreeSummary) -> Vec<BadC
     bad
 }
 
-fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::TreeSummary) -> Result<(), DecodeError> {
+fn add_client(entity: &str, key: &str, value: &str, tree: &mut verify::ZnodeSummary) -> Result<(), DecodeError> {
     let parts: Vec<&str> = entity.split('/').collect();
     let parts: Vec<(&'static str, &str)> = match parts.as_slice() {
         ["users", user] => vec![("user", user)],

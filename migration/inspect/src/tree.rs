@@ -1,7 +1,7 @@
 //! Reads the metadata in ZooKeeper, and converts it into the findings that preflight checks and the summary that `verify` compares.
 //!
 //! The znodes are always decoded by `kedge_tree_reader`, the "second reader", which shares no code with the writer. They are fetched
-//! with the writer's client if ZooKeeper requires TLS or SASL. [`FollowedTree::inspect`] also prefers that client, which reads in batches.
+//! with the writer's client if ZooKeeper requires TLS or SASL. [`FollowedZnodes::inspect`] also prefers that client, which reads in batches.
 
 mod error;
 mod followed;
@@ -18,7 +18,7 @@ use kedge_metadata_state::{BrokerId, MetadataLogId};
 use kedge_metadata_store::{BadContent, Progress};
 use kedge_migration::{
     node_api::NodeDescription,
-    readiness::{BrokerFindings, Findings, MigrationZnode, QuorumFindings, RESERVED_BROKER_MAX_ID, Uncarried},
+    readiness::{BrokerFindings, Findings, MigrationZnode, NotCopied, QuorumFindings, RESERVED_BROKER_MAX_ID},
     verify,
 };
 use kedge_net::node_api::KEDGE_VERSION;
@@ -26,7 +26,7 @@ use kedge_security::ListenerKeys;
 use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary, TopicSummary, summarize};
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
-    Access, ExistingTree, read_as_it_is,
+    Access, ExistingChroot, read_as_it_is,
     tree::Tree,
     zk::Stat,
     znodes::{ACLS, is_of_acls},
@@ -39,7 +39,7 @@ use tokio::{
 
 pub use self::{
     error::InspectError,
-    followed::FollowedTree,
+    followed::FollowedZnodes,
     place::{Place, acl_ensemble},
 };
 use crate::{brokers::address_of, security};
@@ -99,15 +99,15 @@ pub fn ensemble(connect: &str, keys: &ListenerKeys, jvm_options: &str) -> Result
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree(place: &Place, time_limit: Duration) -> Result<Summary, InspectError> {
+pub async fn read_summary(place: &Place, time_limit: Duration) -> Result<Summary, InspectError> {
     read_roots(place, &ROOTS, time_limit).await
 }
 
-/// As [`read_tree`], with the offsets that old consumers keep there.
+/// As [`read_summary`], with the offsets that old consumers keep there.
 ///
 /// # Errors
 /// Why the last pass failed.
-pub async fn read_tree_and_offsets(place: &Place, time_limit: Duration) -> Result<Summary, InspectError> {
+pub async fn read_summary_and_offsets(place: &Place, time_limit: Duration) -> Result<Summary, InspectError> {
     read_roots(place, &[ROOTS.as_slice(), &[CONSUMERS]].concat(), time_limit).await
 }
 
@@ -128,7 +128,7 @@ pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<S
     read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster", "/controller"], time_limit).await
 }
 
-/// The znodes that [`read_tree`] decodes, as they are and with their Stats. It sends no write, not even one that must fail.
+/// The znodes that [`read_summary`] decodes, as they are and with their Stats. It sends no write, not even one that must fail.
 ///
 /// # Errors
 /// No server answers, or the read failed.
@@ -136,7 +136,7 @@ pub async fn read_znodes(place: &Place) -> Result<Tree, InspectError> {
     for ensemble in [&place.tree].into_iter().chain(&place.acls) {
         probe(ensemble).await?;
     }
-    let sessions = place.sessions(Arc::new(ExistingTree(place.tree.clone())));
+    let sessions = place.sessions(Arc::new(ExistingChroot(place.tree.clone())));
     let found = read_as_it_is(&sessions, &ROOTS.map(str::to_owned), true).await;
     found.map_err(|problem| InspectError::from_store(&place.tree.connect, &problem))
 }
@@ -235,7 +235,7 @@ async fn read_as_the_store_does(
         None => roots.iter().copied().map(str::to_owned).collect(),
     };
     let ensemble = Ensemble { session_timeout: time_limit, ..ensemble.clone() };
-    let found = read_as_it_is(&ExistingTree(ensemble.clone()), &roots, changed.is_none()).await;
+    let found = read_as_it_is(&ExistingChroot(ensemble.clone()), &roots, changed.is_none()).await;
     let found = found.map_err(|problem| InspectError::from_store(&ensemble.connect, &problem))?;
     match changed {
         Some(changed) => changed.iter().for_each(|path| _ = tree.nodes.remove(path)),
@@ -277,12 +277,12 @@ async fn is_zookeeper(server: &str) -> std::io::Result<bool> {
 }
 
 /// The metadata in ZooKeeper, in the form that `verify` compares.
-pub fn tree_summary(summary: &Summary) -> verify::TreeSummary {
-    let mut tree = verify::TreeSummary {
+pub fn znode_summary(summary: &Summary) -> verify::ZnodeSummary {
+    let mut tree = verify::ZnodeSummary {
         cluster_id: summary.cluster_id.clone(),
         next_producer_id: summary.last_producer_id.map_or(0, |last| last.saturating_add(1)),
         unreadable: summary.bad.iter().map(|bad| format!("{}: {}", bad.path, bad.problem)).collect(),
-        ..verify::TreeSummary::default()
+        ..verify::ZnodeSummary::default()
     };
     for (name, topic) in topics(summary) {
         tree.topics.insert(name.clone(), topic_summary(topic));
@@ -351,7 +351,7 @@ pub fn findings(
         quorum,
         ..Findings::default()
     };
-    findings.bad_znodes.extend(security::add(summary, &mut verify::TreeSummary::default()));
+    findings.bad_znodes.extend(security::add(summary, &mut verify::ZnodeSummary::default()));
     for (name, topic) in topics(summary) {
         for (index, partition) in &topic.partitions {
             for replica in &partition.replicas {
@@ -415,8 +415,8 @@ fn migration_znode(migration: &MigrationSummary) -> MigrationZnode {
     }
 }
 
-fn uncarried(summary: &Summary) -> Uncarried {
-    Uncarried {
+fn uncarried(summary: &Summary) -> NotCopied {
+    NotCopied {
         deletions: summary.deletions.clone(),
         // Only the controllers know whether they can decode them.
         encoded_configs: Default::default(),
@@ -434,7 +434,7 @@ mod tests {
 
     #[test]
     fn the_second_reader_tells_verify_what_it_compares() {
-        let tree = tree_summary(&summary(&[
+        let tree = znode_summary(&summary(&[
             ("/admin/delete_topics/gone", ""),
             ("/brokers/topics/gone", r#"{"partitions":{"0":[1,2]},"topic_id":"y"}"#),
             ("/brokers/topics/new", r#"{"partitions":{"0":[1,2]},"topic_id":"z"}"#),
@@ -514,7 +514,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn a_zookeeper_that_cannot_be_read_is_an_error_in_time() {
         let nobody = |connect| ensemble(connect, &ListenerKeys::default(), "").expect("no keys are needed");
-        let read = read_tree(&nobody("127.0.0.1:1/kafka").into(), Duration::from_secs(3)).await;
+        let read = read_summary(&nobody("127.0.0.1:1/kafka").into(), Duration::from_secs(3)).await;
         let problem = read.expect_err("nobody listens");
         assert!(problem.is_retriable(), "{problem}");
         assert!(problem.to_string().starts_with("ZooKeeper at 127.0.0.1:1/kafka: "), "{problem}");

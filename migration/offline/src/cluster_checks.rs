@@ -20,7 +20,7 @@ use kedge_migration::{
 use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
     offline::{ClusterState, Holder},
-    tree::ReadTree,
+    tree::DecodedZnodes,
 };
 
 use crate::{
@@ -52,7 +52,7 @@ pub(crate) fn running(broker_ids: impl Iterator<Item = impl std::fmt::Display>) 
 /// The preflight checks, on what both readers have found.
 pub(crate) fn preflight(
     summary: &Summary,
-    read: &ReadTree,
+    read: &DecodedZnodes,
     broker: &ZooKeeperBroker,
     options: &ExportOptions,
 ) -> Vec<Problem> {

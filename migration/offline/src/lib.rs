@@ -2,7 +2,7 @@
 //!
 //! `export` turns the metadata in ZooKeeper into a *bundle*, which holds one snapshot of a metadata log. `adopt`
 //! prepares a node's directories for that bundle, and writes its new properties file. No record is copied or changed.
-//! `docs/decisions/0023-the-offline-conversion.md` has the reasons for the design.
+//! `docs/decisions/offline-conversion.md` has the reasons for the design.
 //!
 //! # What it guarantees
 //!

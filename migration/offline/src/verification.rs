@@ -6,7 +6,7 @@ use kedge_metadata_state::{Image, image::PartitionImage, producer_ids::PRODUCER_
 use kedge_migration::{
     codes,
     readiness::Problem,
-    verify::{self, TreeSummary},
+    verify::{self, ZnodeSummary},
 };
 
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 };
 
 /// The objects that differ, if any do. It shows no value.
-pub(crate) fn compare(mut tree: TreeSummary, converted: &Image, options: &ExportOptions) -> Option<Problem> {
+pub(crate) fn compare(mut tree: ZnodeSummary, converted: &Image, options: &ExportOptions) -> Option<Problem> {
     apply_conversion(&mut tree, converted, options);
     // A proof needs several times the memory.
     if verify::are_equal(&tree, converted) {
@@ -31,7 +31,7 @@ pub(crate) fn compare(mut tree: TreeSummary, converted: &Image, options: &Export
     })
 }
 
-fn apply_conversion(tree: &mut TreeSummary, converted: &Image, options: &ExportOptions) {
+fn apply_conversion(tree: &mut ZnodeSummary, converted: &Image, options: &ExportOptions) {
     for (name, topic) in &mut tree.topics {
         // Kafka before 2.8 has no topic IDs, so any ID is right. The image cannot hold the same one twice.
         if let (true, Some(given)) = (topic.topic_id.is_empty(), converted.topics.get(name)) {

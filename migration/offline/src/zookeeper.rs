@@ -7,7 +7,7 @@ use kedge_inspect::tree::{self, InspectError, Place};
 use kedge_metadata_store::LoadError;
 use kedge_migration::{
     readiness::Problem,
-    verify::{TreeSummary, ZooKeeperClient},
+    verify::{ZnodeSummary, ZooKeeperClient},
 };
 use kedge_security::{
     ListenerKeys,
@@ -15,10 +15,10 @@ use kedge_security::{
 };
 use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
-    ExistingTree,
+    ExistingChroot,
     offline::{self, ClusterState, Holder},
     sealed::Sealed,
-    tree::ReadTree,
+    tree::DecodedZnodes,
     zk::ZkConnector,
     znodes::OfflineLock,
 };
@@ -49,7 +49,7 @@ impl SecondReader for Place {
     }
 
     async fn read(&self) -> Result<Summary, InspectError> {
-        tree::read_tree_and_offsets(self, READ_TIMEOUT).await
+        tree::read_summary_and_offsets(self, READ_TIMEOUT).await
     }
 
     fn client(&self) -> ZooKeeperClient {
@@ -72,7 +72,7 @@ impl ZooKeeper {
         let place = Place::read(tree::ensemble(connect, keys, jvm_options)?, keys, jvm_options)?;
         let encoder = PasswordEncoderConfig::read(keys).map_err(OfflineError::PasswordEncoder)?;
         let encoder = Arc::new(PasswordEncoder::new(encoder));
-        let sealed = Sealed { connector: ExistingTree(place.tree.clone()), encoder: encoder.clone() };
+        let sealed = Sealed { connector: ExistingChroot(place.tree.clone()), encoder: encoder.clone() };
         Ok(ZooKeeper { connector: Box::new(place.sessions(Arc::new(sealed))), second_reader: Box::new(place), encoder })
     }
 
@@ -80,13 +80,13 @@ impl ZooKeeper {
         Ok(offline::read_state(&*self.connector).await?)
     }
 
-    pub(crate) async fn read_metadata(&self) -> Result<ReadTree, OfflineError> {
+    pub(crate) async fn read_metadata(&self) -> Result<DecodedZnodes, OfflineError> {
         Ok(offline::read_metadata(&*self.connector).await.map_err(LoadError::from)?)
     }
 
     /// The second reader's result as it is compared, with passwords decoded. One that cannot be decoded shows as a difference.
-    pub(crate) fn comparable(&self, summary: &Summary) -> TreeSummary {
-        let mut tree = tree::tree_summary(summary);
+    pub(crate) fn comparable(&self, summary: &Summary) -> ZnodeSummary {
+        let mut tree = tree::znode_summary(summary);
         let values = tree.broker_configs.values_mut().flat_map(|config| config.values_mut());
         for value in values.filter(|value| is_encoded(value)) {
             if let Ok(password) = self.encoder.decode(value) {

@@ -12,7 +12,7 @@
 //! and [`run_report`] its record.
 //!
 //! The top of [`engine`] explains why a run that is killed and repeated is safe, and **how to add a step** to
-//! `kedge migrate run`. `engine/restart.rs` has the argument for a restart, and `docs/decisions/0038-running-a-plan.md`
+//! `kedge migrate run`. `engine/restart.rs` has the argument for a restart, and `docs/decisions/running-a-plan.md`
 //! the reasons for the design.
 
 pub mod cluster;

@@ -101,7 +101,7 @@ fn replace_passwords(znodes: &mut Tree, encoder: Option<&PasswordEncoder>) -> BT
         }
         for (key, value) in config.iter_mut().filter(|(_, value)| is_encoded(value)) {
             if encoder.is_none_or(|encoder| encoder.decode(value).is_err()) {
-                unreadable.insert(readiness::Uncarried::password(path.rsplit('/').next().unwrap_or_default(), key));
+                unreadable.insert(readiness::NotCopied::password(path.rsplit('/').next().unwrap_or_default(), key));
             }
             PASSWORD.clone_into(value);
         }

@@ -9,7 +9,7 @@ use kedge_migration::{
     node_api::{NoAnswer, NodeDescription},
     readiness::{Findings, QuorumFindings},
     runtime::ports::SecondReader,
-    verify::TreeSummary,
+    verify::ZnodeSummary,
 };
 use kedge_net::blocking::may_block;
 use kedge_tree_reader::{RawTree, Summary};
@@ -24,7 +24,7 @@ pub(crate) fn summarize(model: &TreeModel) -> Summary {
 pub struct ModelReader {
     model: ModelCluster,
     /// The last summary, and the znodes that it was made of.
-    last: parking_lot::Mutex<Option<(TreeModel, TreeSummary)>>,
+    last: parking_lot::Mutex<Option<(TreeModel, ZnodeSummary)>>,
 }
 
 impl ModelReader {
@@ -50,18 +50,18 @@ impl SecondReader for ModelReader {
         Ok(findings)
     }
 
-    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
-        Ok(may_block(|| tree::tree_summary(&summarize(&self.model.tree()))))
+    async fn znode_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
+        Ok(may_block(|| tree::znode_summary(&summarize(&self.model.tree()))))
     }
 
     /// The real reader does not decode everything again during a pause, so this one must not make the pause longer either.
-    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
+    async fn followed_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
         let now = self.model.tree();
-        let is_current = |(known, _): &(TreeModel, TreeSummary)| {
+        let is_current = |(known, _): &(TreeModel, ZnodeSummary)| {
             now.changed_since(known).all(|path| path == kedge_zookeeper::znodes::MIGRATION)
         };
         let last = self.last.lock().take().filter(is_current);
-        let summary = last.map_or_else(|| may_block(|| tree::tree_summary(&summarize(&now))), |(_, summary)| summary);
+        let summary = last.map_or_else(|| may_block(|| tree::znode_summary(&summarize(&now))), |(_, summary)| summary);
         *self.last.lock() = Some((now, summary.clone()));
         Ok(summary)
     }

@@ -1,7 +1,7 @@
 //! The I/O of `kedge migrate run`, and its part on the hosts. `kedge_plan::engine` decides what to do.
 //!
 //! The top of `migration/plan/src/engine.rs` explains why a run that is killed and repeated is safe, and **how to add a
-//! step**. The top of [`host`] explains what a host guarantees for that, and `docs/decisions/0038-running-a-plan.md`
+//! step**. The top of [`host`] explains what a host guarantees for that, and `docs/decisions/running-a-plan.md`
 //! has the reasons for the design.
 //!
 //! Start with [`driver`], which connects the engine to the hosts, the cluster and the operator.

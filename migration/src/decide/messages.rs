@@ -5,14 +5,14 @@ use std::{collections::BTreeSet, fmt, sync::Arc};
 use kedge_metadata_state::{BrokerId, Image, Record, history::Monitoring, sidecar::ForeignWrite};
 use kedge_metadata_store::{
     Claim, ClaimError, Claimant, CommitError, CommitReply, ControllerZnode, KRaftEpoch, LoadError, MirrorPlan, Outcome,
-    PartitionPad, Progress, TreeListing,
+    PartitionPad, Progress, ZooKeeperListing,
 };
 use serde::{Deserialize, Serialize};
 
 use crate::{
     fleet::Fleet,
     fleet::NoAnswer,
-    readiness::{Findings, MigrationZnode, Problem, Uncarried},
+    readiness::{Findings, MigrationZnode, NotCopied, Problem},
     reconcile::{CanHold, LogPosition},
     rollback::RollbackCommand,
     undo::{ClusterIdZnode, UndoFindings},
@@ -189,7 +189,7 @@ pub struct Listing {
     /// Its image; partition epochs are dataVersions.
     pub tree: Arc<Image>,
     /// What cannot be migrated.
-    pub uncarried: Uncarried,
+    pub uncarried: NotCopied,
     /// Highest controller epoch in any `state`, −1 if there is none.
     pub highest_stamp: i32,
     /// The topics without an ID. Their IDs in `tree` are placeholders.
@@ -198,8 +198,8 @@ pub struct Listing {
     pub foreign_writes: Vec<ForeignWrite>,
 }
 
-impl From<TreeListing> for Listing {
-    fn from(listing: TreeListing) -> Listing {
+impl From<ZooKeeperListing> for Listing {
+    fn from(listing: ZooKeeperListing) -> Listing {
         Listing {
             tree: listing.image,
             uncarried: listing.uncarried,

@@ -328,7 +328,7 @@ impl Driver {
     }
 
     fn go(&mut self, next: DriverState) {
-        self.state = self.state.move_to(next);
+        self.state = self.state.transition_to(next);
         self.waiting = None;
         self.wake_at = None;
         self.retry_ms = 0;

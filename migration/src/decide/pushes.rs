@@ -16,7 +16,7 @@
 //! partition whose leader may have missed a push (`partitions_of_outdated_leaders`, and the planted bug
 //! `UnansweredPushIsIgnored`).
 //!
-//! See `docs/decisions/0022-apache-brokers-under-the-quorum.md`.
+//! See `docs/decisions/apache-brokers.md`.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -13,7 +13,7 @@ use kedge_metadata_store::{PushProgress, RefusedRegistration, membership::is_log
 use super::ports::{Described, Ports, Silence, voter_ids};
 use crate::{
     decide::{BrokerKind, BrokerProcess, BrokerStatus, Fleet},
-    files::ClosedWay,
+    files::FailedConnection,
     node_api::MetadataAuthority,
     readiness::{Findings, QuorumFindings},
 };
@@ -146,22 +146,23 @@ pub(super) fn failed_connections_of_apache_brokers(
     ports: &Ports,
     image: &Image,
     findings: &Findings,
-) -> BTreeMap<BrokerId, Vec<ClosedWay>> {
+) -> BTreeMap<BrokerId, Vec<FailedConnection>> {
     let refusals = ports.quorum.refused_registrations();
     let migrating =
         findings.apache_brokers.iter().filter(|(_, found)| found.broker.kind == BrokerKind::ApacheMigration);
-    let ways = migrating.filter_map(|(broker_id, _)| match refusals.get(broker_id) {
+    let connections = migrating.filter_map(|(broker_id, _)| match refusals.get(broker_id) {
         Some(refusal) if refusal.error_code == ErrorCode::DUPLICATE_BROKER_REGISTRATION => {
             Some((*broker_id, Vec::new()))
         }
         Some(refusal) => {
             let is_denied = refusal.error_code == ErrorCode::CLUSTER_AUTHORIZATION_FAILED;
-            let way = ClosedWay { to: "the active controller".to_owned(), why: refusal.reason.clone(), is_denied };
-            Some((*broker_id, vec![way]))
+            let connection =
+                FailedConnection { to: "the active controller".to_owned(), why: refusal.reason.clone(), is_denied };
+            Some((*broker_id, vec![connection]))
         }
         None => image.cluster.is_active(*broker_id).then(|| (*broker_id, Vec::new())),
     });
-    ways.collect()
+    connections.collect()
 }
 
 /// Everything that the active controller knows about one broker.

@@ -52,7 +52,7 @@ use std::{
 use kedge_metadata_state::{
     BrokerId, Image, MonotonicTime, TimestampMs, history::Issuer, image::Endpoint, undo::UndoFacts,
 };
-use kedge_metadata_store::{KRaftEpoch, LoadError, TreeControl};
+use kedge_metadata_store::{ControllerZnodes, KRaftEpoch, LoadError};
 use parking_lot::Mutex;
 use tokio::{
     sync::{mpsc, oneshot, watch},
@@ -201,7 +201,7 @@ struct MigrationRuntime {
     gathering: JoinSet<Fleet>,
     /// The read of `/brokers/ids`. It is a separate task, so that the brokers are still queried while ZooKeeper does
     /// not answer.
-    inspecting: JoinSet<Result<TreeControl, String>>,
+    inspecting: JoinSet<Result<ControllerZnodes, String>>,
     /// What was last seen under `/brokers/ids`, each with its address.
     ephemerals: BTreeMap<BrokerId, Vec<Endpoint>>,
     /// Why the last such read failed.
@@ -264,7 +264,7 @@ impl MigrationRuntime {
         }
     }
 
-    fn inspected(&mut self, control: TreeControl) {
+    fn inspected(&mut self, control: ControllerZnodes) {
         self.zookeeper_silence = None;
         self.other_cluster_id = control.cluster_id.filter(|found| *found != self.worker.cluster_id);
         if self.other_cluster_id.is_some() {

@@ -17,7 +17,7 @@ use crate::{
     node_api::{NoAnswer, NodeDescription},
     readiness::{Findings, QuorumFindings},
     reconcile::LogPosition,
-    verify::{TreeSummary, ZooKeeperClient},
+    verify::{ZnodeSummary, ZooKeeperClient},
 };
 
 /// A term of this process as the active controller, and its latest commit.
@@ -189,13 +189,13 @@ pub trait SecondReader: Send + Sync {
         quorum: QuorumFindings,
     ) -> Result<Findings, NoAnswer>;
     /// Reads all metadata in ZooKeeper, for a comparison.
-    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer>;
+    async fn znode_summary(&self) -> Result<ZnodeSummary, NoAnswer>;
     /// The same, but from the second call on only what has changed since is read, until [`Self::forget`]. For the
     /// comparison during a pause.
-    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
-        self.tree_summary().await
+    async fn followed_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
+        self.znode_summary().await
     }
-    /// The client library through which [`Self::tree_summary`] reads; none if it uses no real ZooKeeper.
+    /// The client library through which [`Self::znode_summary`] reads; none if it uses no real ZooKeeper.
     fn client(&self) -> Option<ZooKeeperClient> {
         None
     }

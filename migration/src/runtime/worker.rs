@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use kedge_metadata_state::{BrokerId, Dialect, Image, image::ZkMigrationState};
-use kedge_metadata_store::{ClaimError, KRaftEpoch, LoadError, TreeControl, TreeListing, Uncarried};
+use kedge_metadata_store::{ClaimError, ControllerZnodes, KRaftEpoch, LoadError, NotCopied, ZooKeeperListing};
 use parking_lot::Mutex;
 use tokio::{
     sync::watch,
@@ -114,7 +114,7 @@ impl Worker {
         }
     }
 
-    pub(super) fn inspection(&self, control: TreeControl) -> Inspection {
+    pub(super) fn inspection(&self, control: ControllerZnodes) -> Inspection {
         Inspection {
             cluster_id: match control.cluster_id {
                 None => ClusterIdZnode::Absent,
@@ -143,7 +143,7 @@ impl Worker {
         bad.retain(|bad| !findings.bad_znodes.iter().any(|known| known.place == bad.place));
         findings.bad_znodes.extend(bad);
         let tree = listing.as_ref().map(|listing| listing.image.clone());
-        if let Some(TreeListing { uncarried, highest_stamp, topics_without_id, .. }) = listing {
+        if let Some(ZooKeeperListing { uncarried, highest_stamp, topics_without_id, .. }) = listing {
             findings.topics_without_id.extend(topics_without_id);
             findings.topics_without_id.sort();
             findings.topics_without_id.dedup();
@@ -241,7 +241,7 @@ impl Worker {
             let is_mirrored = is_frozen || self.board.lock().has_mirrored(before.at.last_offset);
             let tree = match is_frozen {
                 true => self.ports.second_reader.followed_summary().await,
-                false => self.ports.second_reader.tree_summary().await,
+                false => self.ports.second_reader.znode_summary().await,
             };
             let tree = tree.map_err(|why| why.0)?;
             let after = self.term().ok_or("this controller is no longer active")?;
@@ -279,6 +279,6 @@ fn why(proof: &Proof) -> Vec<String> {
 }
 
 /// What either of two readers has seen.
-fn union(a: &Uncarried, b: &Uncarried) -> Uncarried {
-    Uncarried { deletions: &a.deletions | &b.deletions, encoded_configs: &a.encoded_configs | &b.encoded_configs }
+fn union(a: &NotCopied, b: &NotCopied) -> NotCopied {
+    NotCopied { deletions: &a.deletions | &b.deletions, encoded_configs: &a.encoded_configs | &b.encoded_configs }
 }

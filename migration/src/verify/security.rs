@@ -12,7 +12,7 @@ use kedge_metadata_state::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{FNV_OFFSET_BASIS, TreeSummary, fnv1a};
+use super::{FNV_OFFSET_BASIS, ZnodeSummary, fnv1a};
 
 /// The name of a code that this version does not know.
 const UNKNOWN: &str = "Unknown";
@@ -78,7 +78,7 @@ pub fn credential_digest<'a>(items: impl IntoIterator<Item = &'a str>) -> String
     format!("{:016x}", fnv1a(FNV_OFFSET_BASIS, items.join(",").as_bytes()))
 }
 
-pub(super) fn summarize(security: &SecurityImage, summary: &mut TreeSummary) {
+pub(super) fn summarize(security: &SecurityImage, summary: &mut ZnodeSummary) {
     for acl in security.acls.values() {
         let (resource_type, pattern_type, resource_name, principal, host, operation, permission_type) =
             acl_content(acl);

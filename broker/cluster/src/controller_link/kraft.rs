@@ -37,8 +37,8 @@ use kedge_replica::{
 use tokio::sync::watch;
 
 use super::{
+    channel::{ActiveController, ControllerChannel},
     compare_logs, create_topics, transfer_leadership,
-    way::{ActiveController, ControllerChannel},
 };
 use crate::metadata_source::{QuorumLeader, controllers::Controllers};
 

@@ -1,8 +1,8 @@
 //! The two forms of a [`kedge_replica::link::ControllerLink`]: `kraft` calls the quorum's leader over the controller listener, `zookeeper` calls the ZooKeeper
 //! controller and writes what any broker may write.
 
+mod channel;
 pub mod kraft;
-mod way;
 pub mod zookeeper;
 
 use std::time::Duration;
@@ -18,7 +18,7 @@ use kedge_protocol::{
 };
 use kedge_replica::link::{Comparison, LinkError, Transfer, Verdict};
 
-use way::ControllerChannel;
+use channel::ControllerChannel;
 
 /// Sends a CreateTopics to the controller as this broker's own. Bodies in `context.api_version`.
 async fn create_topics(

@@ -50,14 +50,14 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use self::{own_writes::OwnWrites, shown::Named};
+use self::{own_writes::OwnWrites, shown::RequestSubjects};
 use super::{
+    channel::{ActiveController, ControllerChannel},
     compare_logs, create_topics,
     kraft::{by_topic, isr_replies},
     transfer_leadership,
-    way::{ActiveController, ControllerChannel},
 };
-use crate::metadata_source::{rpc::RpcInlet, switch::TreeView};
+use crate::metadata_source::{rpc::RpcInlet, switch::ControllerView};
 
 /// Versions spoken to the controller: whatever Apache's ever served.
 mod versions {
@@ -130,7 +130,7 @@ pub struct ZooKeeperLink {
     registration: Mutex<Option<Registration>>,
     /// Who `/controller` names.
     znode: watch::Sender<ControllerZnode>,
-    tree: watch::Sender<TreeView>,
+    tree: watch::Sender<ControllerView>,
     topics: ControllerChannel,
     isr_changes: ControllerChannel,
     producer_ids: ControllerChannel,
@@ -159,7 +159,7 @@ impl ZooKeeperLink {
     /// A link that knows no controller yet: [`ZooKeeperLink::follow`] tells it.
     pub fn new(config: ZooKeeperLinkConfig) -> ZooKeeperLink {
         let nobody = ControllerZnode { controller_id: None, kraft_controller_epoch: -1 };
-        let tree = watch::Sender::new(TreeView { controller: nobody.clone(), is_current: false });
+        let tree = watch::Sender::new(ControllerView { controller: nobody.clone(), is_current: false });
         let znode = watch::Sender::new(nobody);
         let channel = || {
             let (znode, image) = (znode.subscribe(), config.image.clone());
@@ -190,7 +190,7 @@ impl ZooKeeperLink {
     }
 
     /// What the session sees of `/controller`, for the switch of the metadata source.
-    pub fn tree(&self) -> watch::Receiver<TreeView> {
+    pub fn tree(&self) -> watch::Receiver<ControllerView> {
         self.tree.subscribe()
     }
 
@@ -204,7 +204,7 @@ impl ZooKeeperLink {
                         seen.kraft_controller_epoch, "the /controller znode changed"
                     );
                     self.znode.send_replace(seen.clone());
-                    self.tree.send_replace(TreeView { controller: seen, is_current: true });
+                    self.tree.send_replace(ControllerView { controller: seen, is_current: true });
                 }
                 Notice::Configs(configs) => inlet.configs(configs).await,
                 Notice::Security(security) => inlet.security(&security).await,
@@ -299,7 +299,7 @@ impl ZooKeeperLink {
 
     /// Waits until this broker's image has what a request names as its controller has it.
     async fn agree_with_controller(&self, context: &RequestContext, request: &Bytes) {
-        let Ok(named) = Named::by(context, request) else { return };
+        let Ok(named) = RequestSubjects::by(context, request) else { return };
         let mut images = self.config.image.subscribe();
         loop {
             // Its own view first: it is never ahead of the controller's.

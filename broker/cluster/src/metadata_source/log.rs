@@ -25,7 +25,7 @@
 //! fetched again. A broker whose fetches keep failing while its heartbeats succeed asks to be fenced (`stall.rs`).
 //!
 //! `log/tests.rs` runs this source against scripted controllers. See also
-//! `docs/decisions/0036-the-id-of-a-metadata-log.md`.
+//! `docs/decisions/quorum-recovery.md#the-id-of-a-metadata-log`.
 
 use std::{
     collections::BTreeSet,

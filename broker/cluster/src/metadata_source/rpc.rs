@@ -44,7 +44,7 @@ pub use convert::{RoleResult, StoppedReplica};
 use kedge_net::blocking::may_take_long;
 use kedge_replica::{LinkCell, SourceStamp};
 use look_up::LookUp;
-pub use look_up::TopicsInTree;
+pub use look_up::TopicsInZooKeeper;
 use recreation::KnownZnodes;
 
 use super::{MetadataSource, SourceEvent};
@@ -121,7 +121,7 @@ struct State {
 struct Shared {
     broker_id: BrokerId,
     link: Arc<LinkCell>,
-    tree: Option<Arc<dyn TopicsInTree>>,
+    tree: Option<Arc<dyn TopicsInZooKeeper>>,
     deliveries: mpsc::Sender<Delivery>,
     state: Mutex<State>,
     /// See [`RpcInlet::listed_topics`].
@@ -427,7 +427,7 @@ impl RpcSource {
         broker_id: BrokerId,
         base: &Image,
         link: Arc<LinkCell>,
-        tree: Option<Arc<dyn TopicsInTree>>,
+        tree: Option<Arc<dyn TopicsInZooKeeper>>,
     ) -> (RpcSource, RpcInlet) {
         let source = RpcSource::over(broker_id, base, link, tree, -1, false);
         let inlet = RpcInlet { present: Arc::new(watch::Sender::new(source.shared.clone())) };
@@ -447,7 +447,7 @@ impl RpcSource {
         broker_id: BrokerId,
         base: &Image,
         link: Arc<LinkCell>,
-        tree: Option<Arc<dyn TopicsInTree>>,
+        tree: Option<Arc<dyn TopicsInZooKeeper>>,
         controller_epoch: i32,
         has_caught_up: bool,
     ) -> RpcSource {

@@ -21,7 +21,7 @@
 //! if an operator deletes it, a broker can take it and push ISRs from a ZooKeeper that lags behind the quorum.
 //!
 //! Before it follows the log, the broker also checks that the new image removes none of its replicas or configs, and
-//! lowers no leader epoch ([`SwitchRules`]). If it would, the broker keeps its source and reports why. The switch back
+//! lowers no leader epoch ([`SwitchCheck`]). If it would, the broker keeps its source and reports why. The switch back
 //! has no such check, because it starts from the broker's own image.
 //!
 //! # The order of a switch
@@ -75,22 +75,22 @@ use crate::membership::SharedMembership;
 
 /// What this broker's ZooKeeper session last saw of `/controller`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct TreeView {
+pub struct ControllerView {
     /// Who `/controller` names.
     pub controller: ControllerZnode,
     /// It was read at least once, and the session is connected.
     pub is_current: bool,
 }
 
-impl TreeView {
+impl ControllerView {
     /// Whether a broker is known to be the controller.
-    pub fn is_ruled_by_broker(&self) -> bool {
+    pub fn is_held_by_broker(&self) -> bool {
         self.is_current && self.controller.broker_id().is_some()
     }
 }
 
 /// The check before a switch. `kedge_migration::switch` implements it.
-pub trait SwitchRules: Send + Sync {
+pub trait SwitchCheck: Send + Sync {
     /// What a change from one image to the other would break on this broker: code and text. `copied` is the log's image
     /// at the end of the copy, if it is known.
     fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String>;
@@ -98,9 +98,9 @@ pub trait SwitchRules: Send + Sync {
 
 /// The ZooKeeper side of a broker that can switch.
 #[async_trait]
-pub trait TreeSide: Send + Sync {
+pub trait ZooKeeperSide: Send + Sync {
     /// What the session sees of `/controller`.
-    fn tree(&self) -> watch::Receiver<TreeView>;
+    fn tree(&self) -> watch::Receiver<ControllerView>;
     /// The link, and this broker's epoch there.
     fn link(&self) -> (Arc<dyn ControllerLink>, i64);
     /// Reads everything from ZooKeeper again, and follows its changes. Configs may have changed while the broker
@@ -140,11 +140,11 @@ pub struct SwitchParts {
     /// Where pushes come in.
     pub inlet: RpcInlet,
     /// ZooKeeper.
-    pub tree: Arc<dyn TreeSide>,
+    pub tree: Arc<dyn ZooKeeperSide>,
     /// The quorum, once the broker has the migration settings.
     pub quorum: watch::Receiver<Option<QuorumSide>>,
     /// The check before a switch to the metadata log.
-    pub rules: Arc<dyn SwitchRules>,
+    pub rules: Arc<dyn SwitchCheck>,
     /// Records the metadata source on disk. It is called before the switch.
     pub remember: Arc<dyn Fn(Authority) + Send + Sync>,
     /// For status and tests.
@@ -287,7 +287,7 @@ enum Following {
 pub struct SwitchingSource {
     parts: SwitchParts,
     following: Following,
-    tree: watch::Receiver<TreeView>,
+    tree: watch::Receiver<ControllerView>,
     readings: watch::Receiver<Reading>,
     queued: VecDeque<SourceEvent>,
     /// The log's state and undo address, as [`SwitchParts::tree`] was last told of them.
@@ -308,7 +308,7 @@ impl SwitchingSource {
     }
 
     /// A broker that starts on the metadata log, which the boot rule has read to its end
-    /// (`docs/decisions/0005-the-boot-rule.md`).
+    /// (`docs/decisions/boot-rule.md`).
     pub fn on_log(parts: SwitchParts, log: LogWitness) -> SwitchingSource {
         let Observed { source, image, stamp, .. } = *log.observed;
         let reading = parts.progress.begin_reading();
@@ -442,7 +442,7 @@ impl SwitchingSource {
         let Following::Log { source, .. } = std::mem::replace(&mut self.following, Following::Nothing) else {
             unreachable!("just matched")
         };
-        crash_points::hit(crash_points::BROKER_BEFORE_TREE);
+        crash_points::hit(crash_points::BROKER_BEFORE_ZOOKEEPER);
         may_block(|| (self.parts.remember)(Authority::ZooKeeper));
         let _ = source.stop().await;
         // Pushes apply on top of the last image from the metadata log, which must include the events that are still
@@ -471,7 +471,7 @@ impl SwitchingSource {
         let observed = self.parts.observe();
         self.following = Following::ZooKeeper { pushes, observed };
         self.switched(Authority::ZooKeeper);
-        crash_points::hit(crash_points::BROKER_ON_TREE);
+        crash_points::hit(crash_points::BROKER_ON_ZOOKEEPER);
         self.parts.tree.follow_again().await;
     }
 
@@ -481,7 +481,7 @@ impl SwitchingSource {
     }
 
     fn is_switch_due(&self, state: ZkMigrationState) -> bool {
-        self.parts.membership.get().is_switch_due(state, self.tree.borrow().is_ruled_by_broker())
+        self.parts.membership.get().is_switch_due(state, self.tree.borrow().is_held_by_broker())
     }
 
     /// Called after the link was exchanged, so that the registration which follows stores its broker epoch with the new link.
@@ -523,7 +523,7 @@ async fn next_observed(observed: &mut Option<Box<Observed>>) -> SourceEvent {
 }
 
 /// Waits for a change of `/controller`, and for ever if the session's task has ended.
-async fn changed(tree: &mut watch::Receiver<TreeView>) {
+async fn changed(tree: &mut watch::Receiver<ControllerView>) {
     if tree.changed().await.is_err() {
         std::future::pending::<()>().await;
     }

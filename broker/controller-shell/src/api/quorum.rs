@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::{
-    FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
+    FetchState, FetchVerdict, MetadataFetch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
     handover::{VoterRequest, VoterResponse},
     voter_change::{VoterChange, VoterChangeError},
 };
@@ -42,7 +42,7 @@ const FIRST_VERSION_WITH_REPLICA_STATE: i16 = 15;
 pub trait Quorum: Send + Sync + Debug {
     /// Kafka's verdict on a fetch, with the records if it gives any, and the state that goes beside it. Remembers the observer's
     /// progress; `replica_id` is −1 for a tool.
-    fn fetch(&self, replica_id: BrokerId, ask: FetchAsk, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState);
+    fn fetch(&self, replica_id: BrokerId, ask: MetadataFetch, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState);
     /// Waits until the log ends beyond an offset or the leader changes, at most so long.
     async fn wait_beyond(&self, offset: i64, timeout: Duration);
     /// A piece of a snapshot: the whole size and the bytes at a position, or Kafka's code.
@@ -66,7 +66,7 @@ pub trait Quorum: Send + Sync + Debug {
     fn cluster_id(&self) -> &str;
     /// Whether an Apache Kafka broker has to register before it gets records. Those that it has are then from a former log of the
     /// cluster. It pauses before it returns true, because the broker asks again at once.
-    async fn awaits_registration(&self, _broker_id: BrokerId, _ask: FetchAsk) -> bool {
+    async fn awaits_registration(&self, _broker_id: BrokerId, _ask: MetadataFetch) -> bool {
         false
     }
     /// The finalized `kraft.version`. This method and the next two default to a quorum that is always static.
@@ -105,7 +105,7 @@ pub(crate) async fn fetch(
     } else {
         request.replica_id
     };
-    let ask = FetchAsk {
+    let ask = MetadataFetch {
         current_leader_epoch: partition.current_leader_epoch,
         fetch_offset: partition.fetch_offset,
         last_fetched_epoch: partition.last_fetched_epoch,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kedge_balance::{
     BrokerLoad, DirectoryLoad, Room, Traffic,
-    report::{Ask, Counted, Told},
+    report::{BalanceRequest, BalanceResponse, Counted},
 };
 use kedge_metadata_state::{
     BrokerId, Image, TopicId, TopicIdPartition,
@@ -97,9 +97,9 @@ impl Gathering {
             self.asked.spawn(async move {
                 match ask(&connector, &address).await {
                     Ok(said) => {
-                        let request = Node::Balance(Ask::Traffic);
+                        let request = Node::Balance(BalanceRequest::Traffic);
                         let counted = match node_api::call(&connector, &address, &request, TIMEOUT).await {
-                            Ok(Node::Balance(Told::Traffic(counted))) => Some((Instant::now(), counted)),
+                            Ok(Node::Balance(BalanceResponse::Traffic(counted))) => Some((Instant::now(), counted)),
                             _ => None,
                         };
                         Some(BrokerReport { broker_id, load: load(said, &topics), counted })

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use kedge_balance::report::{Ask, Status, Told};
+use kedge_balance::report::{BalanceRequest, BalanceResponse, Status};
 use kedge_metadata_state::{BrokerId, Image, image::Endpoint};
 use kedge_net::{
     client::{ClientError, NodeConnection},
@@ -28,7 +28,7 @@ enum NoAnswer {
     #[error("no response within {TIMEOUT:?}")]
     TimedOut,
     #[error("unexpected response: {0:?}")]
-    Unexpected(Told),
+    Unexpected(BalanceResponse),
 }
 
 /// Sets `kept_logs` for each drained broker that runs and has no replicas.
@@ -60,8 +60,8 @@ async fn ask(connector: &SharedConnector, address: &str) -> Result<Option<usize>
     if apis.iter().all(|api| api.api_key != ApiKey::KEDGE_NODE.0) {
         return Ok(Some(0));
     }
-    match node_api::call(connector, address, &Node::Balance(Ask::Logs), TIMEOUT).await? {
-        Node::Balance(Told::Logs(count)) => Ok(count),
+    match node_api::call(connector, address, &Node::Balance(BalanceRequest::Logs), TIMEOUT).await? {
+        Node::Balance(BalanceResponse::Logs(count)) => Ok(count),
         Node::Balance(other) => Err(NoAnswer::Unexpected(other)),
     }
 }

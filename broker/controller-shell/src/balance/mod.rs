@@ -15,8 +15,8 @@ use std::{
 };
 
 use kedge_balance::{
-    Balancer, Goal, Move, Orders, Step, plan,
-    report::{self, Activity, Ask, PlanView, Status, Told, Wait},
+    BalanceSettings, Balancer, Goal, Move, Step, plan,
+    report::{self, Activity, BalanceRequest, BalanceResponse, PlanView, Status, Wait},
 };
 use kedge_controller::{
     ApiError, Election,
@@ -60,18 +60,18 @@ pub struct BalanceConfig {
     /// The node's clock.
     pub clock: SharedClock,
     /// What the properties file says.
-    pub in_file: Orders,
+    pub in_file: BalanceSettings,
 }
 
 /// The way to a node's balancer.
 #[derive(Clone, Debug)]
 pub struct BalanceHandle {
-    asks: mpsc::Sender<(Ask, oneshot::Sender<Told>)>,
+    asks: mpsc::Sender<(BalanceRequest, oneshot::Sender<BalanceResponse>)>,
 }
 
 impl BalanceHandle {
     /// Asks the balancer. None if this node's controller is not the active one.
-    pub async fn ask(&self, ask: Ask) -> Option<Told> {
+    pub async fn ask(&self, ask: BalanceRequest) -> Option<BalanceResponse> {
         let (answer, answered) = oneshot::channel();
         self.asks.send((ask, answer)).await.ok()?;
         answered.await.ok()
@@ -85,7 +85,10 @@ pub fn start(config: BalanceConfig) -> BalanceHandle {
     BalanceHandle { asks }
 }
 
-async fn run(config: Arc<BalanceConfig>, mut queue: mpsc::Receiver<(Ask, oneshot::Sender<Told>)>) {
+async fn run(
+    config: Arc<BalanceConfig>,
+    mut queue: mpsc::Receiver<(BalanceRequest, oneshot::Sender<BalanceResponse>)>,
+) {
     loop {
         tokio::select! {
             biased;
@@ -115,7 +118,7 @@ struct ControllerTerm {
     has_taken_over: bool,
     gathering: Gathering,
     /// Plans that were asked for before any load was known.
-    asked: Vec<(Ask, oneshot::Sender<Told>)>,
+    asked: Vec<(BalanceRequest, oneshot::Sender<BalanceResponse>)>,
     step: Step,
     next_plan: Instant,
     /// The last plan was made for the present orders.
@@ -141,7 +144,7 @@ impl ControllerTerm {
     }
 
     /// Until the term ends; false when the node stops.
-    async fn last(mut self, queue: &mut mpsc::Receiver<(Ask, oneshot::Sender<Told>)>) -> bool {
+    async fn last(mut self, queue: &mut mpsc::Receiver<(BalanceRequest, oneshot::Sender<BalanceResponse>)>) -> bool {
         let mut beat = interval(BEAT);
         beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
         while self.config.controller.active_epoch() == Some(self.epoch) {
@@ -204,7 +207,7 @@ impl ControllerTerm {
     }
 
     /// Gives the controller what was decided.
-    async fn act(&mut self, image: &Image, orders: &Orders) {
+    async fn act(&mut self, image: &Image, orders: &BalanceSettings) {
         let Step { begin, cancel, elect, .. } = &self.step;
         let mut changes: Vec<Change> = cancel.iter().map(|at| (*at, None)).collect();
         changes.extend(begin.iter().map(|step| (step.partition, Some(step.replicas.clone()))));
@@ -240,45 +243,45 @@ impl ControllerTerm {
         }
     }
 
-    async fn on_ask(&mut self, ask: Ask, answer: oneshot::Sender<Told>) {
+    async fn on_ask(&mut self, ask: BalanceRequest, answer: oneshot::Sender<BalanceResponse>) {
         let Ok(image) = self.image().await else {
             let told = match ask {
-                Ask::Status => Told::Status(Box::new(Status {
+                BalanceRequest::Status => BalanceResponse::Status(Box::new(Status {
                     controller_id: self.config.node_id,
                     activity: Activity::Waiting,
                     waits_for: Some(Wait::Migration),
                     ..Status::default()
                 })),
-                _ => Told::Refused(format!("{}; metadata changes are paused", Wait::Migration)),
+                _ => BalanceResponse::Refused(format!("{}; metadata changes are paused", Wait::Migration)),
             };
             let _ = answer.send(told);
             return;
         };
-        if matches!(ask, Ask::Plan { .. } | Ask::Status) {
+        if matches!(ask, BalanceRequest::Plan { .. } | BalanceRequest::Status) {
             self.gathering.begin_if_due(&image, LOAD_INTERVAL);
         }
-        if matches!(ask, Ask::Plan { .. }) && !self.gathering.has_been_complete() {
+        if matches!(ask, BalanceRequest::Plan { .. }) && !self.gathering.has_been_complete() {
             self.asked.push((ask, answer));
             return;
         }
         // An order then takes effect at the next tick, and an operator who polls the status sees a recent plan.
         self.next_plan = Instant::now();
         let told = match ask {
-            Ask::Status => {
+            BalanceRequest::Status => {
                 let status = kept_logs::add_to(self.status(&image), image, self.config.clone());
                 // A broker that hangs must not hold up the balancer.
-                tokio::spawn(async move { answer.send(Told::Status(Box::new(status.await))) });
+                tokio::spawn(async move { answer.send(BalanceResponse::Status(Box::new(status.await))) });
                 return;
             }
-            Ask::Plan { drain } => Told::Plan(Box::new(self.plan(&image, drain))),
-            Ask::Traffic | Ask::Logs => {
-                Told::Refused("this node is a controller; only brokers report their traffic and logs".to_owned())
-            }
-            Ask::Start { drain } => {
+            BalanceRequest::Plan { drain } => BalanceResponse::Plan(Box::new(self.plan(&image, drain))),
+            BalanceRequest::Traffic | BalanceRequest::Logs => BalanceResponse::Refused(
+                "this node is a controller; only brokers report their traffic and logs".to_owned(),
+            ),
+            BalanceRequest::Start { drain } => {
                 self.is_planned = false;
                 orders::start(&self.config.controller, &image, drain).await
             }
-            Ask::Stop { drain, cancel } => {
+            BalanceRequest::Stop { drain, cancel } => {
                 let told = orders::stop(&self.config.controller, drain).await;
                 if cancel {
                     let own = self.balancer.under_way().map(|(at, _)| (at, None)).collect();
@@ -321,7 +324,7 @@ impl ControllerTerm {
     fn plan(&self, image: &Image, drain: Vec<BrokerId>) -> PlanView {
         let mut orders = orders::of(image, &self.config.in_file);
         // A drain alone is shown alone, unless the rest is on anyhow.
-        orders.spread |= drain.is_empty();
+        orders.rebalances |= drain.is_empty();
         orders.leaving.extend(drain);
         let limits = self.balancer.limits(image, &orders, self.config.clock.monotonic_now());
         PlanView::new(image, &may_block(|| plan(image, self.balancer.load(), &limits)))
@@ -344,7 +347,7 @@ impl ControllerTerm {
             controller_id: self.config.node_id,
             activity,
             waits_for: waits_for.filter(|_| activity == Activity::Waiting),
-            is_enabled: orders.spread,
+            is_enabled: orders.rebalances,
             leaving: orders.leaving.into_iter().collect(),
             moving,
             ahead: PlanView::new(image, self.balancer.last_plan()),

@@ -7,7 +7,7 @@
 
 use std::{collections::BTreeMap, fmt::Display, str::FromStr};
 
-use kedge_balance::{Orders, report::Told};
+use kedge_balance::{BalanceSettings, report::BalanceResponse};
 use kedge_controller::configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs};
 use kedge_metadata_state::{
     BrokerId, Image, TopicIdPartition,
@@ -67,14 +67,14 @@ pub(super) async fn write_down(
     });
     let news: Vec<_> = news.collect();
     if !news.is_empty()
-        && let Told::Refused(problem) = alter(controller, news, String::new()).await
+        && let BalanceResponse::Refused(problem) = alter(controller, news, String::new()).await
     {
         warn!(problem, "[Balance] cannot record the reassignments in progress");
     }
 }
 
 /// What is asked for now.
-pub(super) fn of(image: &Image, in_file: &Orders) -> Orders {
+pub(super) fn of(image: &Image, in_file: &BalanceSettings) -> BalanceSettings {
     let dynamic = image.configs.get(ConfigResourceType::Broker, "");
     let value = |key: &str| dynamic.and_then(|configs| configs.get(key)).map(|value| value.trim());
     fn number<T: FromStr>(value: Option<&str>) -> Option<T> {
@@ -83,9 +83,9 @@ pub(super) fn of(image: &Image, in_file: &Orders) -> Orders {
     let enable = value(ENABLE).and_then(|value| value.to_ascii_lowercase().parse::<bool>().ok());
     let percent = |key: &str| number::<f64>(value(key)).filter(|it| *it > 0.0).map(|percent| percent / 100.0);
     let brokers = image.cluster.brokers.keys().copied();
-    Orders {
+    BalanceSettings {
         is_stopped: enable == Some(false),
-        spread: enable.unwrap_or(in_file.spread),
+        rebalances: enable.unwrap_or(in_file.rebalances),
         leaving: brokers.filter(|id| image.configs.is_cordoned(*id)).collect(),
         margin: percent(MARGIN_PERCENT).unwrap_or(in_file.margin),
         disk_full: percent(DISK_MAX_PERCENT).unwrap_or(in_file.disk_full),
@@ -96,7 +96,7 @@ pub(super) fn of(image: &Image, in_file: &Orders) -> Orders {
 }
 
 /// Turns rebalancing on, or drains brokers. A drain continues even if rebalancing is off.
-pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: Vec<BrokerId>) -> Told {
+pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: Vec<BrokerId>) -> BalanceResponse {
     if drain.is_empty() {
         let on = change("", ENABLE, Some("true"));
         return alter(
@@ -107,7 +107,7 @@ pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: V
         .await;
     }
     if let Some(unknown) = drain.iter().find(|id| !image.cluster.brokers.contains_key(*id)) {
-        return Told::Refused(format!("broker {unknown} is not registered"));
+        return BalanceResponse::Refused(format!("broker {unknown} is not registered"));
     }
     let mut changes: Vec<_> = drain.iter().map(|id| change(id, CORDONED_LOG_DIRS, Some("*"))).collect();
     let enable = image.configs.get(ConfigResourceType::Broker, "").and_then(|configs| configs.get(ENABLE));
@@ -122,7 +122,7 @@ pub(super) async fn start(controller: &ControllerHandle, image: &Image, drain: V
 }
 
 /// Turns everything off; or lets brokers stay.
-pub(super) async fn stop(controller: &ControllerHandle, drain: Vec<BrokerId>) -> Told {
+pub(super) async fn stop(controller: &ControllerHandle, drain: Vec<BrokerId>) -> BalanceResponse {
     if drain.is_empty() {
         let off = change("", ENABLE, Some("false"));
         return alter(
@@ -152,15 +152,15 @@ fn change(resource_name: impl Display, key: &str, value: Option<&str>) -> Resour
     }
 }
 
-async fn alter(controller: &ControllerHandle, changes: Vec<ResourceChanges>, done: String) -> Told {
+async fn alter(controller: &ControllerHandle, changes: Vec<ResourceChanges>, done: String) -> BalanceResponse {
     let decided = controller.decide(move |context, _| incremental_alter_configs(context, &changes, false)).await;
     let results = match decided {
         Ok(results) => results,
-        Err(error) => return Told::Refused(error.to_string()),
+        Err(error) => return BalanceResponse::Refused(error.to_string()),
     };
     let problems = results.into_iter().filter_map(|it| it.result.err()).map(|it| it.message.unwrap_or_default());
     let problems: Vec<String> = problems.collect();
-    if problems.is_empty() { Told::Done(done) } else { Told::Refused(problems.join("; ")) }
+    if problems.is_empty() { BalanceResponse::Done(done) } else { BalanceResponse::Refused(problems.join("; ")) }
 }
 
 fn brokers(ids: &[BrokerId]) -> String {

@@ -221,8 +221,8 @@ impl Runtime {
         if election::calls_for_unclean_elections(&before, &active_term.image, &touched) {
             active_term.scans.push(item::scan(Kind::Content, |context, _| election::elect_unclean_leaders(context)));
         }
-        active_term.must_check_eligibility |= eligibility::calls_for_a_look(&before, &active_term.image, &touched);
-        if reassignment::calls_for_a_look(&active_term.image, &touched) {
+        active_term.must_check_eligibility |= eligibility::needs_scan(&before, &active_term.image, &touched);
+        if reassignment::needs_scan(&active_term.image, &touched) {
             active_term.scans.push(advance_reassignments());
         }
         self.config.metrics.unclean_elections.add(unclean_elections(&before, &active_term.image, &touched));

@@ -460,7 +460,7 @@ fn catch_up_scans() -> Vec<Box<dyn Item>> {
 
 fn advance_reassignments() -> Box<dyn Item> {
     item::scan(Kind::Content, |context, _| {
-        reassignment::look_after(context).map(|look| {
+        reassignment::scan(context).map(|look| {
             for (request, error) in look.refused {
                 warn!(?request, %error, "[Controller] /admin/reassign_partitions contains an invalid reassignment");
             }

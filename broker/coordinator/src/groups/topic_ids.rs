@@ -77,7 +77,7 @@ enum Decision {
 /// proof if the znode was created after the commit, unless `/brokers/topics` was too: a copy to another ensemble
 /// creates every znode again.
 fn proves_later_topic(znode: &StoredTopicId, stored_id: TopicId, commit_timestamp_ms: i64) -> bool {
-    let is_created_later = (znode.tree_created_ms..znode.created_ms).contains(&commit_timestamp_ms);
+    let is_created_later = (znode.topics_znode_created_ms..znode.created_ms).contains(&commit_timestamp_ms);
     znode.topic_id != stored_id && (znode.is_original || is_created_later)
 }
 

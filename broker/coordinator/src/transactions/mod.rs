@@ -1,6 +1,6 @@
 //! Transactions: which producer may use a transactional ID, which partitions its transaction has, and how it ends. The
 //! state is kept in `__transaction_state` in Kafka's records, so an Apache Kafka broker can take an ID over at any
-//! point, and give it back. `docs/decisions/0016-transactions.md` lists the differences from Kafka.
+//! point, and give it back. `docs/decisions/transactions.md` lists the differences from Kafka.
 //!
 //! [`core`] is a state machine without I/O, over `calls` and `transaction`. A shard runs one for each partition that
 //! this broker leads, and the argument here builds on that of `shard.rs`. [`markers`] ends transactions in their

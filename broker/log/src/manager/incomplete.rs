@@ -8,7 +8,7 @@
 //! damaged, every log counts as listed.
 //!
 //! Or the whole directory may be an older copy, such as a restored snapshot, which is consistent in itself
-//! (`docs/decisions/0041-a-disk-does-not-vouch-for-itself.md`). The marker therefore has the broker epoch of the
+//! (`docs/decisions/durability.md#how-complete-a-log-is`). The marker therefore has the broker epoch of the
 //! process that wrote it, and [`LogManager::check_for_older_copies`] compares that with the last registration that the
 //! cluster knows. The caller has to do so before any replica gets a role. Until then the marker is kept under another
 //! name, and it is removed only after the result is stored. A start that failed in between would otherwise turn a known

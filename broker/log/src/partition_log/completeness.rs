@@ -1,4 +1,4 @@
-//! How sure a replica is that its log has every record that it once had (`docs/decisions/0029-comparing-logs.md`).
+//! How sure a replica is that its log has every record that it once had (`docs/decisions/durability.md#comparing-logs`).
 //!
 //! An elected replica leads at once only if its log is [`Completeness::Complete`], so an error in that direction can
 //! lose committed records, and one in the other only costs a comparison of logs. Anything may therefore lower the

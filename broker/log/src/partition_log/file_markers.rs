@@ -1,4 +1,4 @@
-//! What a replica's log knows of its own start and files, so that it notices if one is lost (`docs/decisions/0041-a-disk-does-not-vouch-for-itself.md`).
+//! What a replica's log knows of its own start and files, so that it notices if one is lost (`docs/decisions/durability.md#how-complete-a-log-is`).
 //!
 //! Each fact is the name of an empty file in the log's directory:
 //!

@@ -1,4 +1,4 @@
-//! A recovery that has met damage among committed records, and waits for their repair (`docs/decisions/0033-damage-in-recovery.md`).
+//! A recovery that has met damage among committed records, and waits for their repair (`docs/decisions/durability.md#damage-that-recovery-finds`).
 //!
 //! The log keeps the records after the damage. Its producer state and transaction indexes lack the damaged batches, so it accepts no
 //! append, has no stable offsets and writes no producer snapshot until [`PartitionLog::finish_recovery`] has computed them again.

@@ -1,4 +1,4 @@
-//! The checks of a scrub (`docs/decisions/0031-scrub-and-repair.md`). They change nothing; `partition_log/scrub.rs` acts on their results.
+//! The checks of a scrub (`docs/decisions/durability.md#scrub-and-repair`). They change nothing; `partition_log/scrub.rs` acts on their results.
 //!
 //! - `batches` reads a segment, and separates its intact batches from its damaged parts.
 //! - `indexes`, `transactions` and `epochs` compare the intact batches with the files that describe them.

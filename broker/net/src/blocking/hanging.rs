@@ -1,4 +1,4 @@
-//! Work that returns within microseconds, unless a disk hangs (`docs/decisions/0032-a-disk-that-hangs.md`).
+//! Work that returns within microseconds, unless a disk hangs (`docs/decisions/durability.md#a-disk-that-hangs`).
 //!
 //! Handing a worker's tasks to another thread would cost more than such work. So a limited number of workers do it directly, and the
 //! others remain to serve the healthy disks. A worker that finds no free place waits briefly, because with healthy disks one becomes

@@ -4,7 +4,7 @@
 //! replication round trip. Here the next Produce requests are read and appended meanwhile, up to
 //! `kedge.max.pipelined.produce.requests` and [`PIPELINE_BYTES_MAX`]. The handler says which earlier requests each one
 //! has to wait for ([`Progress`](crate::progress::Progress)). Any other request, and a throttled client, first wait until
-//! the pipeline is empty. See `docs/decisions/0028-pipelined-produce.md`.
+//! the pipeline is empty. See `docs/decisions/producer-retries.md#pipelining`.
 //!
 //! The connection's own task does all of this: wherever it waits, it also polls the pipeline.
 

@@ -24,15 +24,15 @@ use async_trait::async_trait;
 use kedge_cluster::metadata_source::observer::records_in;
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{balance::BalanceHandle, crash_points, runtime::ControllerHandle};
-use kedge_inspect::{apache, brokers, tree::Place, ways};
+use kedge_inspect::{apache, brokers, connections, tree::Place};
 use kedge_metadata_state::{BrokerId, Record, TimestampMs, history::Issuer};
 use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedRegistration, ReplicaProgress};
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     codes,
     decide::{Command, Settings},
-    files::{ClosedWay, FileSecurity, Files, acl_places},
-    node_api::{MigrationStatus, NodeDescription, NodeReply, NodeRequest, Ways},
+    files::{FailedConnection, FileSecurity, Files, acl_places},
+    node_api::{ConnectionTests, MigrationStatus, NodeDescription, NodeReply, NodeRequest},
     readiness::Problem,
     runtime::{
         self, IdleNode, MigrationConfig, MigrationHandle,
@@ -42,7 +42,7 @@ use kedge_migration::{
 use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
-use kedge_zookeeper::{ExistingTree, identity::OwnCluster, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
+use kedge_zookeeper::{ExistingChroot, identity::OwnCluster, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
 use tokio::{runtime::Handle, sync::watch, task::JoinSet, time::timeout};
 use tracing::{error, warn};
 
@@ -270,26 +270,30 @@ impl Nodes {
         describe_all(&self.to_controllers, voters).await
     }
 
-    async fn try_ways(&self, asked: &Ways, voters: &BTreeMap<BrokerId, String>) -> Vec<ClosedWay> {
+    async fn try_connections(
+        &self,
+        asked: &ConnectionTests,
+        voters: &BTreeMap<BrokerId, String>,
+    ) -> Vec<FailedConnection> {
         let voters = asked.controllers_among(voters);
         let (brokers, controllers, zookeeper) = tokio::join!(
-            ways::closed(&self.to_brokers, "broker", &asked.brokers),
-            ways::closed(&self.to_controllers, "controller", &voters),
+            connections::closed(&self.to_brokers, "broker", &asked.brokers),
+            connections::closed(&self.to_controllers, "controller", &voters),
             async { if asked.zookeeper { self.try_zookeeper().await } else { None } }
         );
         brokers.into_iter().chain(controllers).chain(zookeeper).collect()
     }
 
     /// Checks that ZooKeeper holds this cluster, and lets this node read the users, which only the znodes' owner may.
-    async fn try_zookeeper(&self) -> Option<ClosedWay> {
+    async fn try_zookeeper(&self) -> Option<FailedConnection> {
         // A controller without a ZooKeeper address is reported as not ready, not as unable to connect.
         self.zookeeper.address()?;
-        let closed = |why| ClosedWay { to: "ZooKeeper".to_owned(), why, is_denied: false };
+        let closed = |why| FailedConnection { to: "ZooKeeper".to_owned(), why, is_denied: false };
         let place = match self.zookeeper.keys() {
             Ok(keys) => keys.place,
             Err(why) => return Some(closed(why)),
         };
-        let connector = self.environment.zookeeper_or(ExistingTree(place.tree.clone()));
+        let connector = self.environment.zookeeper_or(ExistingChroot(place.tree.clone()));
         let sessions = place.sessions(Arc::new(OwnCluster { connector, cluster_id: self.cluster_id.clone() }));
         let paths = [znodes::USER_CONFIGS, znodes::ACLS[0]].map(str::to_owned);
         let why = match timeout(SESSION_TIMEOUT, read_as_it_is(&sessions, &paths, false)).await {
@@ -336,14 +340,14 @@ impl FleetPort for Nodes {
     ) {
         let described = self.describe_controllers(voters.clone()).await;
         files.controllers = described.into_iter().filter_map(|(id, answer)| Some((id, answer.ok()?.files))).collect();
-        let of_brokers = Ways { controllers: voters.clone(), ..Ways::default() };
-        let of_controllers = Ways { controllers: voters.clone(), brokers: brokers.clone(), zookeeper: true };
+        let of_brokers = ConnectionTests { controllers: voters.clone(), ..ConnectionTests::default() };
+        let of_controllers = ConnectionTests { controllers: voters.clone(), brokers: brokers.clone(), zookeeper: true };
         // Nodes that did not answer just now stay targets of the connectivity check, but are not asked to run it.
         brokers.retain(|id, _| files.brokers.contains_key(id));
         voters.retain(|id, _| files.controllers.contains_key(id));
         (files.closed_to_brokers, files.closed_to_controllers) = tokio::join!(
-            ways::ask(&self.to_brokers, &brokers, &of_brokers),
-            ways::ask(&self.to_controllers, &voters, &of_controllers)
+            connections::ask(&self.to_brokers, &brokers, &of_brokers),
+            connections::ask(&self.to_controllers, &voters, &of_controllers)
         );
     }
 
@@ -442,7 +446,7 @@ impl ControllerNodeApi {
         match (migration, request) {
             (_, NodeRequest::Describe) => NodeReply::Described(Box::new(self.describe())),
             (_, NodeRequest::Try(asked)) => {
-                NodeReply::Tried { closed: self.nodes.try_ways(&asked, &self.voters.addresses()).await }
+                NodeReply::Tried { closed: self.nodes.try_connections(&asked, &self.voters.addresses()).await }
             }
             (_, NodeRequest::Announce { cluster_id, broker_id, addresses }) => {
                 let image = self.raft.metadata_log().image();

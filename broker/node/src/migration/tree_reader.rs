@@ -3,13 +3,13 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use kedge_inspect::tree::{self, FollowedTree, Place};
+use kedge_inspect::tree::{self, FollowedZnodes, Place};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     node_api::{NoAnswer, NodeDescription},
     readiness::{Findings, QuorumFindings},
     runtime::ports::SecondReader,
-    verify::{TreeSummary, ZooKeeperClient},
+    verify::{ZnodeSummary, ZooKeeperClient},
 };
 use kedge_security::password_encoder::{PasswordEncoder, is_encoded};
 use tokio::sync::Mutex;
@@ -25,7 +25,7 @@ pub(crate) struct TreeReader {
     keys: KeySource,
     /// Decodes passwords, which the second reader returns encrypted, as they are stored in ZooKeeper.
     encoder: Arc<PasswordEncoder>,
-    followed: Mutex<FollowedTree>,
+    followed: Mutex<FollowedZnodes>,
 }
 
 impl TreeReader {
@@ -42,7 +42,7 @@ impl TreeReader {
         self.nodes.agreed_place(self.place()?).map_err(NoAnswer)
     }
 
-    fn decoded(&self, mut summary: TreeSummary) -> TreeSummary {
+    fn decoded(&self, mut summary: ZnodeSummary) -> ZnodeSummary {
         let values = summary.broker_configs.values_mut().flat_map(BTreeMap::values_mut);
         for value in values.filter(|value| is_encoded(value)) {
             // A password that cannot be decoded stays as it is, and is reported as a difference.
@@ -68,18 +68,18 @@ impl SecondReader for TreeReader {
             let Some(broker) = entity.strip_prefix("brokers/") else { continue };
             let unreadable =
                 config.iter().filter(|(_, value)| is_encoded(value) && self.encoder.decode(value).is_err());
-            let names = unreadable.map(|(key, _)| kedge_migration::readiness::Uncarried::password(broker, key));
+            let names = unreadable.map(|(key, _)| kedge_migration::readiness::NotCopied::password(broker, key));
             findings.uncarried.encoded_configs.extend(names);
         }
         Ok(findings)
     }
 
-    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
-        let summary = tree::read_tree(&self.agreed_place()?, ZOOKEEPER_TIMEOUT).await;
-        Ok(self.decoded(tree::tree_summary(&summary.map_err(NoAnswer::new)?)))
+    async fn znode_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
+        let summary = tree::read_summary(&self.agreed_place()?, ZOOKEEPER_TIMEOUT).await;
+        Ok(self.decoded(tree::znode_summary(&summary.map_err(NoAnswer::new)?)))
     }
 
-    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
+    async fn followed_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
         let summary = self.followed.lock().await.for_proof(&self.agreed_place()?, ZOOKEEPER_TIMEOUT).await;
         Ok(self.decoded(summary.map_err(NoAnswer::new)?))
     }
@@ -94,7 +94,7 @@ impl SecondReader for TreeReader {
     fn forget(&self) {
         // If a read is in progress, the cached znodes are dropped after the next attempt instead.
         if let Ok(mut followed) = self.followed.try_lock() {
-            *followed = FollowedTree::default();
+            *followed = FollowedZnodes::default();
         }
     }
 }

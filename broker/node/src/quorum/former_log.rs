@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::{BrokerId, image::ZkMigrationState};
-use kedge_metadata_store::FetchAsk;
+use kedge_metadata_store::MetadataFetch;
 use kedge_raft::MetadataLog;
 use parking_lot::Mutex;
 use tracing::warn;
@@ -21,7 +21,7 @@ const BROKERS_MAX: usize = 10_000;
 pub(crate) struct FormerLogBrokers(Mutex<BTreeMap<BrokerId, u32>>);
 
 impl FormerLogBrokers {
-    pub(super) async fn refuses(&self, log: &MetadataLog, broker_id: BrokerId, ask: FetchAsk) -> bool {
+    pub(super) async fn refuses(&self, log: &MetadataLog, broker_id: BrokerId, ask: MetadataFetch) -> bool {
         if !is_unknown(log, broker_id, ask) {
             return false;
         }
@@ -41,7 +41,7 @@ impl FormerLogBrokers {
     }
 }
 
-fn is_unknown(log: &MetadataLog, broker_id: BrokerId, ask: FetchAsk) -> bool {
+fn is_unknown(log: &MetadataLog, broker_id: BrokerId, ask: MetadataFetch) -> bool {
     // The answer to a lower epoch only names the leader, which a broker needs in order to register.
     if ask.current_leader_epoch < log.leader_and_epoch().leader_epoch {
         return false;

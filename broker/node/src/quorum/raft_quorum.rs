@@ -7,7 +7,7 @@ use bytes::Bytes;
 use kedge_controller_shell::api::quorum::Quorum;
 use kedge_metadata_state::{BrokerId, metadata_version::DYNAMIC_KRAFT_VERSION};
 use kedge_metadata_store::{
-    FetchAsk, FetchState, FetchVerdict, OffsetAndEpoch, QuorumDescription,
+    FetchState, FetchVerdict, MetadataFetch, OffsetAndEpoch, QuorumDescription,
     handover::{VoterRequest, VoterResponse},
     voter_change::{VoterChange, VoterChangeError},
 };
@@ -48,7 +48,7 @@ impl std::fmt::Debug for RaftQuorum {
 
 #[async_trait]
 impl Quorum for RaftQuorum {
-    fn fetch(&self, replica_id: BrokerId, ask: FetchAsk, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState) {
+    fn fetch(&self, replica_id: BrokerId, ask: MetadataFetch, max_bytes: usize) -> (FetchVerdict, Bytes, FetchState) {
         self.log.fetch(replica_id, ask, max_bytes).unwrap_or_else(|error| {
             warn!(%error, ask.fetch_offset, "the metadata log cannot be read");
             (FetchVerdict::Error(ErrorCode::UNKNOWN_SERVER_ERROR), Bytes::new(), self.log.fetch_state())
@@ -102,7 +102,7 @@ impl Quorum for RaftQuorum {
         &self.cluster_id
     }
 
-    async fn awaits_registration(&self, broker_id: BrokerId, ask: FetchAsk) -> bool {
+    async fn awaits_registration(&self, broker_id: BrokerId, ask: MetadataFetch) -> bool {
         !self.voters().contains(&broker_id) && self.former_log_brokers.refuses(&self.log, broker_id, ask).await
     }
 

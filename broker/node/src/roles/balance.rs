@@ -1,8 +1,8 @@
 //! Connects automatic rebalancing to this node: its settings from the properties file, and the traffic figures that a broker reports.
 
 use kedge_balance::{
-    Orders,
-    report::{Counted, Told},
+    BalanceSettings,
+    report::{BalanceResponse, Counted},
 };
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::{
@@ -21,24 +21,24 @@ pub(crate) fn start(config: &KafkaConfig, controller: &ControllerHandle, common:
         connector: common.security.to_brokers.clone(),
         listener_name: config.inter_broker_listener_name.clone(),
         clock: common.clock.clone(),
-        in_file: Orders {
-            spread: config.kedge_balance_enable,
+        in_file: BalanceSettings {
+            rebalances: config.kedge_balance_enable,
             margin: f64::from(config.kedge_balance_margin_percent) / 100.0,
             disk_full: f64::from(config.kedge_balance_disk_max_percent) / 100.0,
             moves_per_broker: usize::try_from(config.kedge_balance_moves_per_broker).unwrap_or(1),
             lost_after_ms: config.kedge_balance_lost_after_ms,
             stuck_after_ms: config.kedge_balance_stuck_after_ms,
-            ..Orders::default()
+            ..BalanceSettings::default()
         },
     })
 }
 
 /// The bytes that clients have produced to and fetched from each partition that this broker leads.
-pub(crate) fn traffic(replicas: &ReplicaManager) -> Told {
+pub(crate) fn traffic(replicas: &ReplicaManager) -> BalanceResponse {
     let mut counted = Counted::new();
     for partition in replicas.traffic() {
         let topic = counted.entry(partition.id.topic_id.to_string()).or_default();
         topic.push((partition.id.partition_id, partition.bytes_in, partition.bytes_out));
     }
-    Told::Traffic(counted)
+    BalanceResponse::Traffic(counted)
 }

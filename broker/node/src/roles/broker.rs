@@ -3,7 +3,7 @@
 use std::{future::ready, sync::Arc, time::Duration};
 
 use kedge_api::{handlers, services::Broker, settings};
-use kedge_balance::report::{Ask, Told};
+use kedge_balance::report::{BalanceRequest, BalanceResponse};
 use kedge_cluster::{
     controller_link::kraft::KRaftLink,
     isr_peers::IsrPeers,
@@ -248,8 +248,10 @@ fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Ce
                 services.replicas.logs(),
                 &census,
             ),
-            NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&services.replicas)),
-            NodeRequest::Balance(Ask::Logs) => NodeReply::Balance(Told::Logs(services.replicas.count_logs())),
+            NodeRequest::Balance(BalanceRequest::Traffic) => NodeReply::Balance(balance::traffic(&services.replicas)),
+            NodeRequest::Balance(BalanceRequest::Logs) => {
+                NodeReply::Balance(BalanceResponse::Logs(services.replicas.count_logs()))
+            }
             _ => {
                 let place = format!("broker {} runs in KRaft mode (process.roles is set)", services.broker_id);
                 NodeReply::refused(&Problem::new(codes::WRONG_ROLE, [place]))

@@ -85,7 +85,7 @@ where
     Fut: Future<Output = NodeReply> + Send + 'static,
 {
     node_api::serve(table, move |context: RequestContext, request: NodeRequest| {
-        let permissions = request.rights();
+        let permissions = request.permissions();
         // Password digests are returned only to principals that may compare the settings of nodes.
         let may_compare = [Operation::ClusterAction, Operation::Alter];
         let may_compare = may_compare.iter().any(|permission| context.would_authorize(*permission, Resource::Cluster));

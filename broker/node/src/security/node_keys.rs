@@ -18,7 +18,7 @@ use kedge_security::{
         keys::{JaasSections, jaas_sections, plain_module, server_modules},
     },
 };
-use kedge_zookeeper::{Access, AccessError, Ensemble, ExistingTree, sealed::Sealed};
+use kedge_zookeeper::{Access, AccessError, Ensemble, ExistingChroot, sealed::Sealed};
 
 use crate::startup_error::StartupError;
 
@@ -105,8 +105,8 @@ impl ZooKeeperKeys {
     }
 
     /// Like [`Self::ensemble`], but does not create a missing chroot.
-    pub(crate) fn existing_ensemble(&self) -> Sealed<ExistingTree> {
-        Sealed { connector: ExistingTree(self.place.tree.clone()), encoder: self.encoder.clone() }
+    pub(crate) fn existing_ensemble(&self) -> Sealed<ExistingChroot> {
+        Sealed { connector: ExistingChroot(self.place.tree.clone()), encoder: self.encoder.clone() }
     }
 }
 

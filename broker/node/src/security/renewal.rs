@@ -41,7 +41,7 @@ pub(crate) struct Certificates {
     config: Arc<KafkaConfig>,
     listeners: Vec<(String, ServerTls)>,
     /// Those of the connections to other nodes.
-    ways: Vec<(String, ClientTls)>,
+    clients: Vec<(String, ClientTls)>,
 }
 
 /// Warnings about a listener's certificate. They do not prevent its use.
@@ -61,7 +61,7 @@ impl Certificates {
         Certificates {
             config,
             listeners: listeners.filter_map(|(name, secured)| Some((name.clone(), secured.tls.clone()?))).collect(),
-            ways: security.clients.clone(),
+            clients: security.clients.clone(),
         }
     }
 
@@ -84,7 +84,7 @@ impl Certificates {
     }
 
     fn look(&self, image: Option<&Image>) -> Looks {
-        let names = self.listeners.iter().map(|(name, _)| name).chain(self.ways.iter().map(|(name, _)| name));
+        let names = self.listeners.iter().map(|(name, _)| name).chain(self.clients.iter().map(|(name, _)| name));
         let look = |name: &String| {
             let keys = self.keys(name, image);
             let files =
@@ -104,14 +104,14 @@ impl Certificates {
             tell(name, "clients", tls.renew(&now[name].0).inspect_err(|_| refused.push(name)));
         }
         // If this node's own listener rejects the new stores, the other nodes would too. So outgoing connections keep the old ones.
-        for (name, tls) in self.ways.iter().filter(|(name, _)| is_new(name) && !refused.contains(&name)) {
+        for (name, tls) in self.clients.iter().filter(|(name, _)| is_new(name) && !refused.contains(&name)) {
             tell(name, "connections to other nodes", tls.renew(&now[name].0));
         }
     }
 
     /// Reloads changed stores for the life of the node. `image` is None on a controller-only node, which has no dynamic broker configs.
     pub(crate) async fn keep(self: Arc<Self>, image: Option<Arc<ImageCell>>) {
-        if self.listeners.is_empty() && self.ways.is_empty() {
+        if self.listeners.is_empty() && self.clients.is_empty() {
             return;
         }
         let mut hang_up = signal(SignalKind::hangup())
@@ -195,7 +195,7 @@ mod tests {
             value: Some(value.to_owned()),
         };
         let image = Image::from_records(Dialect::ZOOKEEPER, &[MetadataRecord::Config(record).into()]).unwrap();
-        let certificates = Certificates { config: Arc::new(config), listeners: Vec::new(), ways: Vec::new() };
+        let certificates = Certificates { config: Arc::new(config), listeners: Vec::new(), clients: Vec::new() };
         certificates.keys("EXTERNAL", Some(&image)).get(key).map(str::to_owned)
     }
 
@@ -233,15 +233,15 @@ mod tests {
             let store = authority.sign(name, &format!("/CN={name}"), "DNS:localhost");
             stores(Some(&store), &authority.pem(), "ssl.client.auth=required")
         });
-        let (listener, way) = (ServerTls::new(&old, false, true).unwrap(), ClientTls::new(&old).unwrap());
+        let (listener, client) = (ServerTls::new(&old, false, true).unwrap(), ClientTls::new(&old).unwrap());
         let certificates = Certificates {
             config: Arc::new(KafkaConfig::default_combined(&[]).unwrap().0),
             listeners: vec![("SSL".to_owned(), listener.clone())],
-            ways: vec![("SSL".to_owned(), way.clone())],
+            clients: vec![("SSL".to_owned(), client.clone())],
         };
         certificates.renew(&Looks::new(), &Looks::from([("SSL".to_owned(), (new, Vec::new()))]));
         let (near, far) = tokio::io::duplex(1 << 16);
-        let (accepted, _connected) = tokio::join!(listener.accept(far), way.connect("localhost", near));
+        let (accepted, _connected) = tokio::join!(listener.accept(far), client.connect("localhost", near));
         assert_eq!(accepted.unwrap().1.as_deref(), Some("CN=node"));
     }
 }

@@ -1,7 +1,7 @@
 //! The controller that `kedge migrate prepare` adds to a ZooKeeper-mode broker, in the broker's own process.
 //!
 //! It runs the same code as any other controller, with a derived configuration and its own threads. The broker reaches it over the
-//! network, like the other voters. `docs/decisions/0026-controllers-on-the-brokers.md` has the rules.
+//! network, like the other voters. `docs/decisions/controllers-on-brokers.md` has the rules.
 
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use kedge_cluster::metadata_source::switch::LogWitness;
 use kedge_config::{ConfigError, KafkaConfig};
 use kedge_metadata_state::{Authority, BrokerId, Image, image::ZkMigrationState, undo};
 use kedge_metadata_store::{ControllerZnode, Member, MemberError};
-use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
+use kedge_migration::switch::{self, Boot, BootEvidence, ControllerHolder};
 use kedge_zookeeper::{
     member::next_broker_sequence,
     zk::{ZkConnector as _, ZkError},
@@ -174,7 +174,13 @@ pub(super) struct ZooKeeperWitness<'a> {
 
 impl ZooKeeperWitness<'_> {
     /// Learns of an undo that happened while this broker was down. Returns whether that has changed the ZooKeeper to ask.
-    async fn follow_undo(&self, cluster_id: &str, log: &Image, followed_log: bool, tree: Option<TreeRule>) -> bool {
+    async fn follow_undo(
+        &self,
+        cluster_id: &str,
+        log: &Image,
+        followed_log: bool,
+        tree: Option<ControllerHolder>,
+    ) -> bool {
         let state = log.features.zk_migration_state;
         // The log of a cluster that was rolled back is outdated, except for a broker that has missed the rollback.
         let is_rolled_back = state == ZkMigrationState::PreMigration;
@@ -184,7 +190,7 @@ impl ZooKeeperWitness<'_> {
         // If a broker is the controller at the current address, the cluster has moved there since the undo.
         let present = self.address.get();
         let named = undo::zookeeper_connect(log)
-            .map(|named| if is_rolled_back && tree == Some(TreeRule::Broker) { &present } else { named });
+            .map(|named| if is_rolled_back && tree == Some(ControllerHolder::Broker) { &present } else { named });
         let has_moved = self.address.follow_log(cluster_id, state, named);
         if has_moved {
             self.sessions.close().await;
@@ -217,7 +223,7 @@ pub(super) async fn decide(
                     None => None,
                 }
             });
-        let tree = controller.as_ref().ok().and_then(Option::as_ref).map(TreeRule::of);
+        let tree = controller.as_ref().ok().and_then(Option::as_ref).map(ControllerHolder::of);
         if let Some(witness) = witness.as_ref().filter(|_| log.is_some())
             && zookeeper.follow_undo(cluster_id, witness.image(), followed_log, tree).await
         {
@@ -225,7 +231,7 @@ pub(super) async fn decide(
         }
         if let Some(controller_id) = controller?.and_then(|znode| znode.controller_id)
             && !is_armed
-            && tree == Some(TreeRule::Quorum)
+            && tree == Some(ControllerHolder::Quorum)
         {
             *witness = discovery.find_quorum(controller_id).await?;
             if witness.is_some() {
@@ -237,7 +243,7 @@ pub(super) async fn decide(
         let evidence = BootEvidence { is_armed, followed_log, saw_finalization, tree, log };
         match switch::boot(evidence) {
             Boot::ZooKeeper => {
-                if tree == Some(TreeRule::Quorum) {
+                if tree == Some(ControllerHolder::Quorum) {
                     warn!(
                         node_id = config.node_id,
                         "a migration is copying the metadata, or a rollback is handing over the controller role, so \
@@ -327,7 +333,7 @@ mod tests {
         let _captured = lines.capture();
         let mut told = false;
         for (cluster_id, expected) in
-            [(None, Some(None)), (Some("ours"), Some(Some(TreeRule::Nobody))), (Some("x"), None)]
+            [(None, Some(None)), (Some("ours"), Some(Some(ControllerHolder::Nobody))), (Some("x"), None)]
         {
             let member = ZooKeeperMember::open(Arc::new(ModelCluster::new(true).connector(1)));
             if cluster_id.is_some() {
@@ -335,7 +341,7 @@ mod tests {
             }
             for _ in 0..2 {
                 let found = controller_znode(&member, "zk", &disk, &mut told).await.ok();
-                assert_eq!(found.map(|znode| znode.as_ref().map(TreeRule::of)), expected, "{cluster_id:?}");
+                assert_eq!(found.map(|znode| znode.as_ref().map(ControllerHolder::of)), expected, "{cluster_id:?}");
             }
         }
         assert_eq!(lines.text().matches("contains no cluster").count(), 1, "{}", lines.text());
@@ -344,7 +350,7 @@ mod tests {
     /// The message must name all four keys, because the broker does not start with only three.
     #[test]
     fn a_broker_that_forgot_the_quorum_is_told_every_key_that_it_needs() {
-        let tree = Some(TreeRule::Quorum);
+        let tree = Some(ControllerHolder::Quorum);
         let found = switch::boot(BootEvidence {
             is_armed: false,
             followed_log: false,

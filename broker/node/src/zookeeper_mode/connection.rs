@@ -8,7 +8,7 @@ use kedge_cluster::{
     membership::SharedMembership,
     metadata_source::{
         rpc::RpcInlet,
-        switch::{TreeSide, TreeView},
+        switch::{ControllerView, ZooKeeperSide},
     },
 };
 use kedge_metadata_state::image::ZkMigrationState;
@@ -47,8 +47,8 @@ impl ZooKeeperConnection {
 }
 
 #[async_trait]
-impl TreeSide for ZooKeeperConnection {
-    fn tree(&self) -> watch::Receiver<TreeView> {
+impl ZooKeeperSide for ZooKeeperConnection {
+    fn tree(&self) -> watch::Receiver<ControllerView> {
         self.link.tree()
     }
 

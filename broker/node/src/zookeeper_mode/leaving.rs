@@ -6,7 +6,7 @@ use kedge_config::KafkaConfig;
 use kedge_files::names::{METADATA_COPY, METADATA_LOG_ID, METADATA_SOURCE};
 use kedge_log::LogError;
 use kedge_metadata_store::Member as _;
-use kedge_migration::switch::TreeRule;
+use kedge_migration::switch::ControllerHolder;
 use kedge_zookeeper::ZooKeeperMember;
 
 use super::{boot, source_file::SourceFiles, voter_directory::VoterDirectory};
@@ -42,11 +42,11 @@ pub async fn check(config: &KafkaConfig, cluster_id: &str) -> Result<(), Refusal
         boot::wait_for_zookeeper(connect, boot::connection_timeout(config), &Environment::of_process(), read).await;
     let (found_id, controller) = answer.map_err(Refusal::NoAnswer)?;
     let files = || SourceFiles::read(&config.log_dirs, Some(cluster_id)).map_err(StartupError::from);
-    match TreeRule::of(&controller) {
+    match ControllerHolder::of(&controller) {
         _ if found_id.as_deref() != Some(cluster_id) => Err(Refusal::OtherCluster),
-        TreeRule::Quorum => Err(Refusal::QuorumInControl),
-        TreeRule::Nobody if files()?.is_final() => Err(Refusal::Finalized),
-        TreeRule::Nobody | TreeRule::Broker => Ok(()),
+        ControllerHolder::Quorum => Err(Refusal::QuorumInControl),
+        ControllerHolder::Nobody if files()?.is_final() => Err(Refusal::Finalized),
+        ControllerHolder::Nobody | ControllerHolder::Broker => Ok(()),
     }
 }
 

@@ -41,8 +41,8 @@ use kedge_cluster::{
     metadata_source::{
         MetadataSource,
         join::Joiner,
-        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInTree},
-        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchingSource, TreeSide as _},
+        rpc::{HostedReplicas, RpcInlet, RpcSource, TopicsInZooKeeper},
+        switch::{LogWitness, QuorumSide, SwitchParts, SwitchProgress, SwitchingSource, ZooKeeperSide as _},
     },
     peers::{Peers, Predecessor},
     zookeeper_apis::{SERVED_FIRST, serve_zookeeper_apis},
@@ -121,7 +121,7 @@ const SILENCE: Duration = Duration::from_secs(15);
 struct MemberTopics(Arc<dyn Member>);
 
 #[async_trait]
-impl TopicsInTree for MemberTopics {
+impl TopicsInZooKeeper for MemberTopics {
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
         self.0.configs(resources).await
     }
@@ -358,7 +358,7 @@ impl BootState {
     /// Starts to read metadata from the current source, and to watch for a switch to the other one.
     async fn follow(&mut self, services: &Arc<Broker>, embedded: &EmbeddedController, common: &Common) -> Following {
         let (broker_id, authorizer) = (services.broker_id, &common.broker_authorizer);
-        let topics: Arc<dyn TopicsInTree> = Arc::new(MemberTopics(self.member.clone()));
+        let topics: Arc<dyn TopicsInZooKeeper> = Arc::new(MemberTopics(self.member.clone()));
         let base = self.image.load().image;
         if self.authority == Authority::ZooKeeper {
             // Load the ACLs now, because the controller's first request is authorized too.
@@ -665,7 +665,7 @@ mod tests {
 
     /// Apache Kafka before 3.7 refuses a version 1 file, and a directory ID that it did not write (KAFKA-15904).
     #[test]
-    fn meta_properties_has_no_directory_id_before_arming_and_stays_version_0_for_good() {
+    fn meta_properties_has_no_directory_id_before_a_migration_and_stays_version_0() {
         let root = tempfile::tempdir().unwrap();
         let dirs = ["a", "b"].map(|name| root.path().join(name));
         let clock = Arc::new(kedge_log::SystemClock);

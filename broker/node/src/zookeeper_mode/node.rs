@@ -3,17 +3,17 @@
 
 use std::sync::Arc;
 
-use kedge_balance::report::{Ask, Told};
+use kedge_balance::report::{BalanceRequest, BalanceResponse};
 use kedge_cluster::{
     controller_link::zookeeper::ZooKeeperLink,
     metadata_source::{
         rpc::RpcInlet,
-        switch::{SwitchProgress, TreeView},
+        switch::{ControllerView, SwitchProgress},
     },
 };
 use kedge_config::KafkaConfig;
 use kedge_controller_shell::balance::BalanceHandle;
-use kedge_inspect::ways;
+use kedge_inspect::connections;
 use kedge_log::{LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{Authority, BrokerEpoch, BrokerId, TimestampMs, Uuid, image::Endpoint};
 use kedge_migration::{
@@ -21,7 +21,8 @@ use kedge_migration::{
     controller_role::{self, Addresses, OTHER_QUORUM},
     files::FileSecurity,
     node_api::{
-        ARMED_ALREADY, ArmCommand, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView, Ways,
+        ARMED_ALREADY, ConnectionTests, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView,
+        SettingsCommand,
     },
     readiness::Problem,
 };
@@ -60,7 +61,7 @@ pub(super) struct NodeServices {
     pub(super) address: Arc<ZooKeeperAddress>,
     pub(super) store: Arc<CandidateStore>,
     pub(super) ensemble: Arc<dyn Follow>,
-    pub(super) controller_view: watch::Receiver<TreeView>,
+    pub(super) controller_view: watch::Receiver<ControllerView>,
     pub(super) image: Arc<ImageCell>,
     pub(super) balance: BalanceHandle,
     pub(super) replicas: Arc<ReplicaManager>,
@@ -100,7 +101,7 @@ impl NodeServices {
             NodeRequest::HandoverBroker => {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
             }
-            NodeRequest::Try(asked) => self.try_ways(&asked).await,
+            NodeRequest::Try(asked) => self.try_connections(&asked).await,
             NodeRequest::Arm(command) => self.accept_migration_settings(command),
             NodeRequest::ControllerRole(command) => self.change_role(command).await,
             NodeRequest::ReadAhead => {
@@ -110,8 +111,10 @@ impl NodeServices {
             NodeRequest::TakeOver { cluster_id, highest_stamp, controller_epoch_zk_version } => {
                 self.take_over(&cluster_id, highest_stamp, controller_epoch_zk_version).await
             }
-            NodeRequest::Balance(Ask::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
-            NodeRequest::Balance(Ask::Logs) => NodeReply::Balance(Told::Logs(self.replicas.count_logs())),
+            NodeRequest::Balance(BalanceRequest::Traffic) => NodeReply::Balance(balance::traffic(&self.replicas)),
+            NodeRequest::Balance(BalanceRequest::Logs) => {
+                NodeReply::Balance(BalanceResponse::Logs(self.replicas.count_logs()))
+            }
             NodeRequest::Balance(ask) => match self.balance.ask(ask).await {
                 Some(told) => NodeReply::Balance(told),
                 None => NodeReply::NotActive { leader: self.active_controller(listener_name) },
@@ -126,13 +129,13 @@ impl NodeServices {
         }
     }
 
-    async fn try_ways(&self, asked: &Ways) -> NodeReply {
+    async fn try_connections(&self, asked: &ConnectionTests) -> NodeReply {
         let voters = asked.controllers_among(&self.config.controller_quorum_voters);
         let on_brokers = self.voters_on_brokers(&voters);
         let security = &self.migration.security;
         let closed = match on_brokers.is_empty() {
-            true => ways::closed(&security.to_controllers, "controller", &voters).await,
-            false => ways::closed(security.to_voters_on_brokers(&self.config), "controller", &on_brokers).await,
+            true => connections::closed(&security.to_controllers, "controller", &voters).await,
+            false => connections::closed(security.to_voters_on_brokers(&self.config), "controller", &on_brokers).await,
         };
         NodeReply::Tried { closed }
     }
@@ -152,7 +155,7 @@ impl NodeServices {
     /// The ID and address of the broker that is the active controller. None while a quorum has that role.
     fn active_controller(&self, listener_name: &str) -> Option<(BrokerId, String)> {
         let view = self.controller_view.borrow().clone();
-        let id = view.controller.controller_id.filter(|_| view.is_ruled_by_broker())?;
+        let id = view.controller.controller_id.filter(|_| view.is_held_by_broker())?;
         let listeners = self.image.load().image.cluster.brokers.get(&id)?.listeners.clone();
         Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
     }
@@ -207,7 +210,7 @@ impl NodeServices {
 
     /// Accepts the migration settings. The same voters again change nothing. Different voters replace the known ones, but only while a
     /// ZooKeeper-mode broker is the active controller.
-    fn accept_migration_settings(&self, command: ArmCommand) -> NodeReply {
+    fn accept_migration_settings(&self, command: SettingsCommand) -> NodeReply {
         if command.cluster_id != self.cluster_id {
             let place = format!("this broker belongs to cluster {}, not {}", self.cluster_id, command.cluster_id);
             return refused(codes::ARM_REFUSED, place);
@@ -242,7 +245,7 @@ impl NodeServices {
                 return done(ARMED_ALREADY);
             }
             let follows_log = self.link.load().broker_epoch.authority == Authority::KRaft;
-            if follows_log || !self.controller_view.borrow().is_ruled_by_broker() {
+            if follows_log || !self.controller_view.borrow().is_held_by_broker() {
                 let place = format!(
                     "this broker has migration settings with different voters, which can be replaced only while a \
                      ZooKeeper-mode broker is the active controller: {known:?}"

@@ -9,7 +9,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use kedge_cluster::{membership::SharedMembership, metadata_source::switch::TreeView};
+use kedge_cluster::{membership::SharedMembership, metadata_source::switch::ControllerView};
 use kedge_controller_shell::crash_points;
 use kedge_metadata_state::{BrokerId, Record};
 use kedge_metadata_store::{
@@ -179,7 +179,7 @@ pub(super) struct CandidateStore {
     image: Arc<ImageCell>,
     membership: SharedMembership,
     /// `/controller` as the broker's own session sees it. Set by [`CandidateStore::follow_controller_znode`].
-    controller_view: OnceLock<watch::Receiver<TreeView>>,
+    controller_view: OnceLock<watch::Receiver<ControllerView>>,
     /// A term that [`CandidateStore::take_over`] has won. The next campaign returns it to the controller runtime.
     taken: watch::Sender<Option<Arc<Mutex<Option<ControllerTerm>>>>>,
 }
@@ -190,7 +190,7 @@ impl CandidateStore {
     }
 
     /// From now on, a campaign that finds the quorum's claim waits until `/controller` changes.
-    pub(super) fn follow_controller_znode(&self, controller_view: watch::Receiver<TreeView>) {
+    pub(super) fn follow_controller_znode(&self, controller_view: watch::Receiver<ControllerView>) {
         // The creator of the store calls this only once.
         let _ = self.controller_view.set(controller_view);
     }
@@ -203,7 +203,7 @@ impl CandidateStore {
             controller_view.as_mut().map(watch::Receiver::mark_unchanged);
             let campaigned = self.store.campaign(candidate.clone()).await;
             match (campaigned, controller_view) {
-                (Err(CampaignError::KRaftRules { .. }), Some(mut controller_view)) => {
+                (Err(CampaignError::HeldByQuorum { .. }), Some(mut controller_view)) => {
                     if controller_view.changed().await.is_err() {
                         // The node is shutting down.
                         std::future::pending::<()>().await;
@@ -407,7 +407,7 @@ mod tests {
             Op::create(znodes::CONTROLLER, znodes::encode_controller(3000, 0, 4)),
         ];
         cluster.outside_write(&claim).expect("ZooKeeper is empty");
-        let view = |controller_id, kraft_controller_epoch| TreeView {
+        let view = |controller_id, kraft_controller_epoch| ControllerView {
             controller: ControllerZnode { controller_id, kraft_controller_epoch },
             is_current: true,
         };

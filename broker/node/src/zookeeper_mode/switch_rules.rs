@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kedge_cluster::metadata_source::switch::SwitchRules;
+use kedge_cluster::metadata_source::switch::SwitchCheck;
 use kedge_log::{LogManager, TopicPartition};
 use kedge_metadata_state::{BrokerId, Image};
 use kedge_migration::switch;
@@ -12,7 +12,7 @@ pub(super) struct Rules {
     pub(super) logs: Arc<LogManager>,
 }
 
-impl SwitchRules for Rules {
+impl SwitchCheck for Rules {
     fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
         let is_unwritten = |topic: &str, partition: i32| {
             self.logs.get(&TopicPartition::new(topic, partition)).is_some_and(|log| log.log_end_offset() == 0)

@@ -1,5 +1,5 @@
 //! A replica that was elected although its log may be incomplete. It serves nobody until the controller has compared
-//! the logs (`docs/decisions/0029-comparing-logs.md`).
+//! the logs (`docs/decisions/durability.md#comparing-logs`).
 //!
 //! # Guarantee
 //!

@@ -1,4 +1,4 @@
-//! A replica whose log's recovery waits for a repair (`docs/decisions/0033-damage-in-recovery.md`).
+//! A replica whose log's recovery waits for a repair (`docs/decisions/durability.md#damage-that-recovery-finds`).
 //!
 //! As a follower it does not fetch, so it neither joins the ISR nor reports a log end that it may have to give up. If it is elected, it
 //! is a candidate until the recovery has ended.

@@ -1,5 +1,5 @@
 //! Keeps an idempotent producer's later batches behind one that it has to retry
-//! (`docs/decisions/0034-out-of-order-batches.md`).
+//! (`docs/decisions/producer-retries.md#batches-that-overtake-a-retry`).
 //!
 //! `broker/log/src/producer_state.rs` keeps a known producer's batches in order. It leaves two ways in which a correct
 //! client loses or duplicates records, both of which begin with a later batch that arrives before the retry of an

@@ -1,4 +1,4 @@
-//! Finds damage in this broker's logs, and repairs it from other replicas (`docs/decisions/0031-scrub-and-repair.md`).
+//! Finds damage in this broker's logs, and repairs it from other replicas (`docs/decisions/durability.md#scrub-and-repair`).
 //! `broker/log/src/damage.rs` describes the whole path, and how to add a new kind of damage.
 //!
 //! - `passes`: scrubs logs in the background, on request, and where a read has met damage.

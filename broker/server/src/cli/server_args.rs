@@ -10,7 +10,7 @@ use std::{
 
 use clap::Args;
 use kedge_api::descriptors::raise_limit;
-use kedge_config::{ConfigError, FirstStart, Found, KafkaConfig, Properties, Warning};
+use kedge_config::{ConfigError, DirectoryState, FirstStart, KafkaConfig, Properties, Warning};
 use kedge_log::META_PROPERTIES;
 use kedge_node::{
     node::{Ending, ThreadHandles, Threads, free_memory},
@@ -82,7 +82,7 @@ pub fn load_config(
 /// Reads a node's own file, whose directories may have names that are not ASCII.
 pub(super) fn read_node_properties(file: &Path) -> Result<Properties, ToolError> {
     let mut properties = read_properties(file)?;
-    properties.settle_directories(Found::under).map_err(in_file(file))?;
+    properties.settle_directories(DirectoryState::under).map_err(in_file(file))?;
     Ok(properties)
 }
 

@@ -8,7 +8,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_zookeeper::{
     follow::{Changes, Follow},
     model_client::ModelConnector,
-    zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
+    zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
 };
 use tokio::{
     sync::{Mutex, mpsc},
@@ -217,7 +217,7 @@ impl Zk for Session {
         self.exchange("list", path, self.model.children(path, watch)).await
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         let answer = self.exchange("read", reads.first().map_or("", path_of), self.model.read_many(reads)).await;
         let hides = |read, has_failed| self.connector.bugs.hides(path_of(read), has_failed);
         match answer {

@@ -140,7 +140,8 @@ fn a_description_has_kafkas_lines() {
 #[test]
 fn zookeeper_is_for_the_credentials_of_users_alone() {
     let is_served = |line: &str| {
-        InTree::of(&parsed::<ConfigsArgs>("configs", &format!("--zookeeper h:1 {line}")).action().unwrap()).is_ok()
+        ZooKeeperAction::of(&parsed::<ConfigsArgs>("configs", &format!("--zookeeper h:1 {line}")).action().unwrap())
+            .is_ok()
     };
     assert!(is_served("--describe --entity-type users"));
     assert!(is_served("--alter --user a --add-config SCRAM-SHA-256=[password=x] --delete-config SCRAM-SHA-512"));

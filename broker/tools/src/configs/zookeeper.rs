@@ -13,7 +13,7 @@ use kedge_security::{
     sasl::{ScramCredential, ScramHash},
 };
 use kedge_zookeeper::{
-    Ensemble, ExistingTree,
+    Ensemble, ExistingChroot,
     users::{self, UsersError},
     zk::ZkConnector as _,
 };
@@ -28,14 +28,14 @@ use crate::{ToolError, in_file, read_properties};
 const ITERATIONS_MAX: u32 = 16_384;
 
 /// What is done in ZooKeeper.
-pub(super) enum InTree<'a> {
+pub(super) enum ZooKeeperAction<'a> {
     /// One user, or all.
     Describe(Option<&'a str>),
     Alter(&'a str, &'a Changes),
 }
 
-impl InTree<'_> {
-    pub(super) fn of(action: &Action) -> Result<InTree<'_>, ToolError> {
+impl ZooKeeperAction<'_> {
+    pub(super) fn of(action: &Action) -> Result<ZooKeeperAction<'_>, ToolError> {
         let is_of_scram = |changes: &Changes| {
             changes.set.iter().map(|(key, _)| key).chain(&changes.delete).all(|key| scram(key).is_some())
         };
@@ -45,9 +45,11 @@ impl InTree<'_> {
             Action::Describe(_) | Action::Alter(..) => (&[][..], None),
         };
         match (parts, changes) {
-            ([(Kind::User, user)], None) if user.as_deref() != Some("") => Ok(InTree::Describe(user.as_deref())),
+            ([(Kind::User, user)], None) if user.as_deref() != Some("") => {
+                Ok(ZooKeeperAction::Describe(user.as_deref()))
+            }
             ([(Kind::User, Some(user))], Some(changes)) if !user.is_empty() && is_of_scram(changes) => {
-                Ok(InTree::Alter(user, changes))
+                Ok(ZooKeeperAction::Alter(user, changes))
             }
             _ => Err(ToolError::new(
                 "--zookeeper supports only the SCRAM credentials of users: use --bootstrap-server instead",
@@ -59,8 +61,10 @@ impl InTree<'_> {
         let ensemble = ensemble(connect, tls_file)?;
         tree::probe(&ensemble).await.map_err(ToolError::new)?;
         let done = match self {
-            InTree::Describe(user) => describe(ensemble, user).await,
-            InTree::Alter(user, changes) => alter(&ensemble, user, &credentials(user, changes)?, &changes.delete).await,
+            ZooKeeperAction::Describe(user) => describe(ensemble, user).await,
+            ZooKeeperAction::Alter(user, changes) => {
+                alter(&ensemble, user, &credentials(user, changes)?, &changes.delete).await
+            }
         };
         done.map_err(|error| match error {
             UsersError::NoCredential(code) => ToolError(format!("Invalid config(s): {}", mechanism(code))),
@@ -119,7 +123,7 @@ async fn alter(
 }
 
 async fn describe(ensemble: Ensemble, user: Option<&str>) -> Result<String, UsersError> {
-    let (zk, _events) = ExistingTree(ensemble).connect().await?;
+    let (zk, _events) = ExistingChroot(ensemble).connect().await?;
     let found = users::credentials(&zk).await;
     zk.close().await;
     let line = |of_user: &[UserScramCredentialRecord]| {

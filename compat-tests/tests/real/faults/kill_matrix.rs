@@ -191,7 +191,7 @@ fn a_controller_and_a_broker_die_at_every_step() {
 fn the_move_survives_every_death_on_the_way() {
     let (site, extra) = site_and_properties();
     let walk = Walk::begin(&site, MigrationCluster::prepare_unarmed(&site, SHAPE, &extra));
-    walk.conductor.arm_brokers();
+    walk.conductor.send_settings();
     walk.through_all_places();
 }
 

@@ -1,6 +1,6 @@
 //! A typical Kafka tutorial for KRaft on one machine. Its steps run with the tools of Apache Kafka 3.9.2 against a Kedge node from the
 //! drop-in distribution, and against an Apache Kafka node as the control run. Both transcripts must be the same. Then Kedge and Apache
-//! Kafka take turns on the control run's directories (`docs/decisions/0010-taking-over-apaches-metadata-log.md`).
+//! Kafka take turns on the control run's directories (`docs/decisions/handover.md#a-log-that-apache-kafka-wrote`).
 //!
 //! The host is a network namespace with the tutorial's address. The node advertises that address, while the tools connect to `localhost`.
 //! Where namespaces are not permitted, the test uses 127.0.0.2 on this machine, and reports a skip.

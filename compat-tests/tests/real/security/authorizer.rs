@@ -4,7 +4,7 @@
 use std::fmt::Write;
 
 use imbl::OrdMap;
-use kedge_authorizer::{Acls, Asker, Policy};
+use kedge_authorizer::{Acls, Policy, Requester};
 use kedge_harness::{SOON, load::client_source};
 use kedge_metadata_state::{
     Uuid,
@@ -65,7 +65,7 @@ fn generate() -> (String, Vec<(bool, String)>) {
         for _ in 0..QUESTIONS {
             let (principal_type, name) = dice.one_of(&PRINCIPALS).split_once(':').unwrap();
             let address = dice.one_of(&ADDRESSES);
-            let asker = Asker { principal_type, name, address: address.parse().unwrap() };
+            let asker = Requester { principal_type, name, address: address.parse().unwrap() };
             let operation = dice.one_of(&Operation::ALL[1..]);
             let of = dice.one_of(&[ResourceType::Topic, ResourceType::Group, ResourceType::Cluster]);
             let who = format!("{principal_type}\t{name}\t{address}\t{}\t{}", operation.code(), of.code());

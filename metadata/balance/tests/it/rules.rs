@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_balance::{Goal, Limits, Plan, Refusal, Why, imbalance, plan};
+use kedge_balance::{Goal, Limits, Plan, Refusal, RefusalReason, imbalance, plan};
 use kedge_metadata_state::{BrokerId, TopicIdPartition};
 use proptest::prelude::*;
 
@@ -226,7 +226,7 @@ fn two_full_disks_are_not_swapped_by_way_of_room_that_a_move_would_free() {
     let drained = plan(&site.image, &site.load(), &leaving([1]));
     assert!(drained.moves.is_empty());
     assert!(
-        drained.refusals.iter().any(|it| it.goal == Goal::Leave && it.why == Why::NoRoom),
+        drained.refusals.iter().any(|it| it.goal == Goal::Leave && it.why == RefusalReason::NoRoom),
         "{:?}",
         drained.refusals
     );
@@ -260,7 +260,7 @@ fn a_copy_in_flight_has_its_room_and_its_partition_is_left_alone() {
     assert!(drained.moves.is_empty(), "{:?}", drained.moves);
     assert_eq!(
         of_leaving(&drained).map(|it| (it.partition.unwrap().partition_id, it.why)).collect::<Vec<_>>(),
-        [(1, Why::NoRoom)]
+        [(1, RefusalReason::NoRoom)]
     );
 }
 
@@ -273,7 +273,7 @@ fn old_or_missing_load_stops_even_shares_and_not_a_drain() {
     load.brokers.get_mut(&2).unwrap().is_old = true;
     let kept = plan(&site.image, &load, &limits());
     assert!(kept.moves.is_empty());
-    assert_eq!(kept.refusals.iter().map(|it| (it.broker, it.why)).collect::<Vec<_>>(), [(2, Why::NoLoad)]);
+    assert_eq!(kept.refusals.iter().map(|it| (it.broker, it.why)).collect::<Vec<_>>(), [(2, RefusalReason::NoLoad)]);
     let drained = plan(&site.image, &load, &leaving([1]));
     assert_eq!(drained.moves.len(), 20);
 }
@@ -320,7 +320,9 @@ fn the_only_replica_that_is_offline_stays_and_the_others_leave() {
     site.set_alive(1, false);
     let drained = plan(&site.image, &site.load(), &leaving([1]));
     assert_eq!(drained.moves.iter().map(|step| step.partition.partition_id).collect::<Vec<_>>(), [1]);
-    assert!(drained.refusals.iter().any(|it| it.why == Why::Offline && it.partition.unwrap().partition_id == 0));
+    assert!(
+        drained.refusals.iter().any(|it| it.why == RefusalReason::Offline && it.partition.unwrap().partition_id == 0)
+    );
 }
 
 #[test]
@@ -329,7 +331,7 @@ fn one_partition_larger_than_any_gap_is_left_where_it_is_and_the_plan_says_why()
     site.topic([(vec![1], 500 * GB), (vec![2], 10 * GB)]);
     let planned = plan(&site.image, &site.load(), &limits());
     assert!(planned.moves.is_empty(), "{:?}", planned.moves);
-    assert!(planned.refusals.iter().any(|it| it.why == Why::NothingFits), "{:?}", planned.refusals);
+    assert!(planned.refusals.iter().any(|it| it.why == RefusalReason::NothingFits), "{:?}", planned.refusals);
 }
 
 #[test]

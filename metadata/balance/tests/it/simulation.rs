@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_balance::{Balancer, Goal, Orders, Traffic};
+use kedge_balance::{BalanceSettings, Balancer, Goal, Traffic};
 use kedge_metadata_state::{BrokerId, MonotonicTime, TopicIdPartition};
 
 use crate::common::{GB, Site, settled};
@@ -19,7 +19,7 @@ const SEEDS: u64 = 12;
 struct World {
     site: Site,
     balancer: Balancer,
-    orders: Orders,
+    orders: BalanceSettings,
     now: i64,
     /// What has arrived of each copy under way.
     copied: BTreeMap<TopicIdPartition, u64>,
@@ -42,7 +42,7 @@ impl World {
         let usual = |site: &mut Site, size: u64| (site.below(2 << 20) as f64, size + site.below(size));
         let sizes: Vec<_> = site.partitions.iter().map(|(at, (size, _))| (*at, *size)).collect();
         let usual = sizes.into_iter().map(|(at, size)| (at, usual(&mut site, size))).collect();
-        let orders = Orders { spread: true, ..Orders::default() };
+        let orders = BalanceSettings { rebalances: true, ..BalanceSettings::default() };
         let (balancer, copied) = (Balancer::default(), BTreeMap::new());
         World { site, balancer, orders, now: 0, copied, usual, copied_bytes: 0, begun: 0, trace: false }
     }

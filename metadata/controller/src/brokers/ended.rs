@@ -1,4 +1,4 @@
-//! A broker whose process is seen to have ended: it leaves before its session is over (`docs/decisions/0019-refused-means-ended.md`).
+//! A broker whose process is seen to have ended: it leaves before its session is over (`docs/decisions/fast-failover.md`).
 
 use std::{collections::BTreeMap, sync::Arc};
 

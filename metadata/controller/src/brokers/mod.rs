@@ -30,7 +30,7 @@
 //! # What is not guaranteed
 //!
 //! A ZooKeeper controller that is elected after a broker's restart cannot notice that restart. The broker covers that
-//! case, by waiting for its removal before it registers (`docs/decisions/0020-a-new-process-inherits-no-role.md`, and
+//! case, by waiting for its removal before it registers (`docs/decisions/durability.md#a-new-process-inherits-no-role`, and
 //! the planted bug `RestartGoesUnnoticed`). The last member of an ISR is elected again whatever it has lost, which is
 //! the case for [`crate::log_comparison`].
 

@@ -129,7 +129,7 @@ fn the_first_records_of_a_log() {
 
 /// Started once without the flag (upstream needs the directories wiped then): nothing was decided yet, so it is not too late.
 #[test]
-fn an_unused_quorum_may_still_become_the_target_of_a_move() {
+fn an_unused_quorum_may_still_become_the_target_of_a_migration() {
     let mut cluster = Cluster::kraft();
     cluster.image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
     cluster.quietly(|context, _| activate(context, LogState::default()));

@@ -13,7 +13,7 @@ use kedge_controller::{
     liveness::Liveness,
     partitions::{CreatePartitionsRequest, CreatePartitionsTopic, create_partitions},
     producer_ids::allocate_producer_ids,
-    reassignment::{AlterPartitionReassignmentsRequest, ReassignableTopic, alter_partition_reassignments, look_after},
+    reassignment::{AlterPartitionReassignmentsRequest, ReassignableTopic, alter_partition_reassignments, scan},
     rebalance::rebalance_leaders,
     topics::{CreateTopicsRequest, create_topics},
 };
@@ -150,7 +150,7 @@ impl Watched {
         let topics = vec![ReassignableTopic { name, partitions: vec![(partition_id, replicas)] }];
         let request = AlterPartitionReassignmentsRequest { topics };
         self.check(|context, _| alter_partition_reassignments(context, &request));
-        self.check(|context, _| look_after(context));
+        self.check(|context, _| scan(context));
     }
 
     fn some_config(&mut self) {

@@ -11,7 +11,7 @@ use kedge_controller::{
     isr::{AlterPartitionChange, AlterPartitionRequest, AlterPartitionTopic, TopicReference, alter_partition},
     reassignment::{
         AlterPartitionReassignmentsRequest, ListPartitionReassignmentsRequest, ReassignableTopic, ReassignmentScan,
-        alter_partition_reassignments, list_partition_reassignments, look_after,
+        alter_partition_reassignments, list_partition_reassignments, scan,
     },
 };
 use kedge_metadata_state::{
@@ -68,7 +68,7 @@ fn order(name: &str, partition_id: PartitionId, replicas: Option<&[BrokerId]>) -
 }
 
 #[test]
-fn a_move_goes_through_the_epochs_of_its_dialect() {
+fn a_reassignment_goes_through_the_epochs_of_its_dialect() {
     for (dialect, mut cluster) in Cluster::both(1..=6) {
         cluster.create("t", &[&[1, 2, 3]]);
         cluster.order("t", 0, Some(&[4, 5, 6])).expect("everybody is there");
@@ -172,7 +172,7 @@ fn a_reassignment_that_is_complete_but_still_open_is_ended() {
         cluster.order("t", 1, Some(&[3, 4])).expect("started");
         // Its leader has written the ISR directly to ZooKeeper.
         cluster.set_partition("t", 0, |it| it.isr = vec![1, 2, 3, 4]);
-        let decision = cluster.quietly(|context, _| look_after(context));
+        let decision = cluster.quietly(|context, _| scan(context));
         assert_eq!((decision.units.len(), decision.response), (1, ReassignmentScan::default()), "{dialect}");
         assert_eq!(cluster.partition("t", 0).replicas, [3, 4]);
         assert_eq!(cluster.partition("t", 1).removing_replicas, [1, 2]);
@@ -208,18 +208,18 @@ fn requests_of_old_tools_are_served_and_taken_out() {
     let requests = [("t", 0, [3, 4]), ("t", 1, [1, 2]), ("t", 2, [2, 1]), ("t", 3, [1, -9]), ("u", 0, [1, 2])];
     let requests = requests.iter().map(|(topic, partition, replicas)| request(topic, *partition, replicas));
     cluster.image.sidecar.reassignment_requests = Arc::new(requests.collect());
-    cluster.run("look", |context, _| look_after(context));
-    cluster.run("look again: t-2 had its replicas already", |context, _| look_after(context));
-    cluster.run("and again", |context, _| look_after(context));
+    cluster.run("look", |context, _| scan(context));
+    cluster.run("look again: t-2 had its replicas already", |context, _| scan(context));
+    cluster.run("and again", |context, _| scan(context));
     assert_eq!(*cluster.image.sidecar.reassignment_requests, [request("t", 0, &[3, 4])]);
     cluster.arrives("t", 3);
     cluster.arrives("t", 4);
-    cluster.run("t-0 has arrived", |context, _| look_after(context));
+    cluster.run("t-0 has arrived", |context, _| scan(context));
     cluster.image.sidecar.reassignment_requests = Arc::new(vec![request("t", 0, &[1, 2]), request("t", 1, &[3, 4])]);
-    cluster.run("the next ones", |context, _| look_after(context));
+    cluster.run("the next ones", |context, _| scan(context));
     cluster.order("t", 0, Some(&[4, 1])).expect("an order by request wins");
     cluster.order("t", 1, None).expect("cancelled");
-    assert!(cluster.quietly(|context, _| look_after(context)).is_empty());
+    assert!(cluster.quietly(|context, _| scan(context)).is_empty());
     insta::assert_snapshot!(cluster.transcript);
 }
 
@@ -230,7 +230,7 @@ fn only_an_old_tool_may_move_a_partition_to_a_stopped_broker() {
     assert!(cluster.order("t", 0, Some(&[1, 3])).is_err());
     let request = ReassignmentRequest { topic: "t".to_owned(), partition: 0, replicas: vec![1, 3] };
     cluster.image.sidecar.reassignment_requests = Arc::new(vec![request]);
-    assert_eq!(cluster.quietly(|context, _| look_after(context)).response.refused, []);
+    assert_eq!(cluster.quietly(|context, _| scan(context)).response.refused, []);
     assert_eq!(cluster.partition("t", 0).adding_replicas, [3]);
     cluster.ephemeral_up(3, 2_000);
     cluster.arrives("t", 3);

@@ -3,7 +3,7 @@
 use std::{io, sync::Arc};
 
 use bytes::{Bytes, BytesMut};
-use kedge_metadata_store::{FetchAsk, OffsetAndEpoch};
+use kedge_metadata_store::{MetadataFetch, OffsetAndEpoch};
 use tokio::time::Instant;
 
 use super::{CommittedImage, PassiveVoter, State};
@@ -67,7 +67,7 @@ impl PassiveVoter {
     async fn fetch_from(&self, target: i32, epoch: i32) -> bool {
         // A fetch acknowledges the log, which after a failed write has records that are not on disk.
         let Some(end) = self.update(|state| Ok(state.log.end())) else { return false };
-        let request = FetchAsk {
+        let request = MetadataFetch {
             current_leader_epoch: epoch,
             fetch_offset: end.end_offset,
             last_fetched_epoch: end.leader_epoch,

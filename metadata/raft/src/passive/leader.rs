@@ -13,7 +13,9 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_metadata_store::{FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, handover::Election};
+use kedge_metadata_store::{
+    FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Election,
+};
 use kedge_protocol::{ErrorCode, batch::BatchIter};
 use tokio::{task::JoinSet, time::Instant};
 
@@ -121,7 +123,7 @@ impl PassiveVoter {
     pub(crate) fn serve_fetch(
         &self,
         replica_id: i32,
-        request: FetchAsk,
+        request: MetadataFetch,
         size_bytes_max: usize,
     ) -> Option<io::Result<(FetchVerdict, Bytes, FetchState)>> {
         let mut state = Some(self.state()).filter(|state| state.leads())?;

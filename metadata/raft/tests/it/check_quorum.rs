@@ -1,6 +1,6 @@
 //! A leader without a majority resigns. The exact times are tested in `src/check_quorum.rs`.
 
-use kedge_metadata_store::{CommitError, Fence, FetchAsk, FetchVerdict, MetadataStore};
+use kedge_metadata_store::{CommitError, Fence, FetchVerdict, MetadataFetch, MetadataStore};
 use kedge_protocol::ErrorCode;
 
 use crate::support::{Cluster, DEADLINE, topic_unit, until};
@@ -12,7 +12,7 @@ async fn an_isolated_leader_refuses_fetches_and_commits() {
     let log = cluster.node(leader_id).metadata_log().clone();
     cluster.network.isolate(leader_id);
     until("the resignation", || log.leader_and_epoch().leader_id.is_none().then_some(())).await;
-    let request = FetchAsk {
+    let request = MetadataFetch {
         current_leader_epoch: term.controller_epoch,
         fetch_offset: 0,
         last_fetched_epoch: 0,

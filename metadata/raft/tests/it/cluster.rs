@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kedge_metadata_state::{Record, SidecarRecord, records::*};
 use kedge_metadata_store::{
-    CommitError, Fence, FetchAsk, FetchVerdict, LoadError, MetadataStore, Observed, OffsetAndEpoch, Outcome,
+    CommitError, Fence, FetchVerdict, LoadError, MetadataFetch, MetadataStore, Observed, OffsetAndEpoch, Outcome,
 };
 use kedge_protocol::{ErrorCode, batch::BatchIter};
 use kedge_raft::limits;
@@ -325,7 +325,7 @@ async fn observers_follow_the_leader_and_nobody_else() {
     commit(&store, &term, vec![topic_unit(1)]).await;
     cluster.converge().await;
     let epoch = term.controller_epoch;
-    let request = |current_leader_epoch, fetch_offset, last_fetched_epoch| FetchAsk {
+    let request = |current_leader_epoch, fetch_offset, last_fetched_epoch| MetadataFetch {
         current_leader_epoch,
         fetch_offset,
         last_fetched_epoch,
@@ -424,7 +424,7 @@ async fn observers_fetch_snapshots_in_pieces() {
         let (refused, _) = log.read_snapshot(-1, epoch + epoch_off, id, position, 1_000).unwrap();
         assert!(refused.is_err(), "{position} {epoch_off} {id:?}");
     }
-    let request = FetchAsk { current_leader_epoch: epoch, fetch_offset: 0, last_fetched_epoch: 0, max_wait_ms: 0 };
+    let request = MetadataFetch { current_leader_epoch: epoch, fetch_offset: 0, last_fetched_epoch: 0, max_wait_ms: 0 };
     assert_eq!(log.fetch_verdict(request).0, FetchVerdict::Snapshot(id));
 }
 

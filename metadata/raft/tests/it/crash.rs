@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use kedge_metadata_store::{Fence, FetchAsk, FetchVerdict, MetadataStore};
+use kedge_metadata_store::{Fence, FetchVerdict, MetadataFetch, MetadataStore};
 use kedge_raft::{config::METADATA_LOG_DIR, crash_points::NAMES};
 
 use crate::support::{Cluster, commit, eventually, topic_unit};
@@ -87,7 +87,7 @@ async fn a_snapshot_that_a_crash_left_before_the_log_start_does_not_hide_a_diver
     let node = cluster.node(1);
     let log = node.metadata_log();
     assert_eq!(log.log_start_offset(), newer.end_offset);
-    let diverged = FetchAsk {
+    let diverged = MetadataFetch {
         current_leader_epoch: term.controller_epoch,
         fetch_offset: newer.end_offset,
         last_fetched_epoch: older.leader_epoch,

@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_metadata_store::{FetchAsk, FetchVerdict, OffsetAndEpoch};
+use kedge_metadata_store::{FetchVerdict, MetadataFetch, OffsetAndEpoch};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::{RaftNode, config::METADATA_LOG_DIR};
 
@@ -56,7 +56,8 @@ async fn a_damaged_batch_is_not_served_and_a_snapshot_replaces_it() {
         until(&case, || (log.log_start_offset() == end_offset).then_some(())).await;
         let epoch = term.controller_epoch;
         let fetch_offset = batch.header.base_offset;
-        let ask = FetchAsk { current_leader_epoch: epoch, fetch_offset, last_fetched_epoch: epoch, max_wait_ms: 0 };
+        let ask =
+            MetadataFetch { current_leader_epoch: epoch, fetch_offset, last_fetched_epoch: epoch, max_wait_ms: 0 };
         let id = OffsetAndEpoch { end_offset, leader_epoch: epoch };
         assert_eq!(log.fetch_verdict(ask).0, FetchVerdict::Snapshot(id));
         let image = kedge_raft::initial_log::decode(&read_snapshot(&node, id).unwrap()).unwrap();

@@ -2,7 +2,7 @@
 
 use kedge_metadata_state::{
     SidecarRecord,
-    sidecar::{ForeignWrite, ForeignWrites, MigrationFacts, MigrationPhase, TreeChange},
+    sidecar::{ForeignWrite, ForeignWrites, MigrationFacts, MigrationPhase, ZnodeChange},
 };
 
 fn with_foreign_writes() -> MigrationFacts {
@@ -10,8 +10,8 @@ fn with_foreign_writes() -> MigrationFacts {
         |path: &str, change, mzxid| ForeignWrite { path: path.to_owned(), change, mzxid, at: 1_763_719_331_000 };
     let mut foreign_writes = ForeignWrites::default();
     foreign_writes.add(&[
-        write("/brokers/topics/a", TreeChange::Created, Some(0x1_0000_0002)),
-        write("/config/topics/b", TreeChange::Deleted, None),
+        write("/brokers/topics/a", ZnodeChange::Created, Some(0x1_0000_0002)),
+        write("/config/topics/b", ZnodeChange::Deleted, None),
     ]);
     MigrationFacts { foreign_writes, ..MigrationFacts::new(1, MigrationPhase::Dual) }
 }

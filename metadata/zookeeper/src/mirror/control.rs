@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_metadata_state::{BrokerId, image::Endpoint};
-use kedge_metadata_store::{Claim, ClaimError, KRaftEpoch, LoadError, Progress, TreeControl};
+use kedge_metadata_store::{Claim, ClaimError, ControllerZnodes, KRaftEpoch, LoadError, Progress};
 
 use super::{ATTEMPTS_MAX, claim_error, fences};
 use crate::{
@@ -33,7 +33,7 @@ pub(super) async fn read_control(zk: &Arc<dyn Zk>) -> Result<Tree, ZkError> {
     Ok(tree)
 }
 
-pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> {
+pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<ControllerZnodes, LoadError> {
     let mut tree = read_control(zk).await?;
     let mut reader = Reader { zk, watches: None };
     let names = reader.list(znodes::BROKER_IDS).await?;
@@ -45,7 +45,7 @@ pub(super) async fn inspect(zk: &Arc<dyn Zk>) -> Result<TreeControl, LoadError> 
     let broker = |name: &String| name.parse().map(|broker_id| (broker_id, listeners(&tree, broker_id)));
     let brokers: Result<BTreeMap<BrokerId, Vec<Endpoint>>, std::num::ParseIntError> =
         names.iter().map(broker).collect();
-    Ok(TreeControl {
+    Ok(ControllerZnodes {
         cluster_id: tree.get(znodes::CLUSTER_ID).map(|node| cluster_id_in(&node.data)),
         controller: tree::read_controller(&tree).map_err(at(znodes::CONTROLLER))?,
         controller_epoch: controller_epoch.transpose().map_err(at(znodes::CONTROLLER_EPOCH))?,

@@ -10,7 +10,7 @@ use crate::{
     follow::Follow,
     followed::Followed,
     reader::Reader,
-    tree::ReadTree,
+    tree::DecodedZnodes,
     zk::{Zk, ZkError},
 };
 
@@ -38,7 +38,7 @@ impl Actor {
     }
 
     /// Reads what [`Reader::read_all`] does, with the same watches, by what was read ahead. None if that is of no use.
-    pub(super) async fn read_on(&mut self, zk: &Arc<dyn Zk>) -> Result<Option<ReadTree>, ZkError> {
+    pub(super) async fn read_on(&mut self, zk: &Arc<dyn Zk>) -> Result<Option<DecodedZnodes>, ZkError> {
         let Some((_, mut tree)) = self.ahead.take() else { return Ok(None) };
         // The watches are set first. An earlier change is then among the collected ones, and a later one fires a watch.
         Reader { zk, watches: Some(&mut self.watches) }.read_watched(&mut tree.shadow).await?;

@@ -561,7 +561,7 @@ impl Actor {
                 }
                 Ok(Claim::HeldByQuorum(kraft_controller_epoch)) => {
                     for (_, reply) in self.campaigns.drain(..) {
-                        let _ = reply.send(Err(CampaignError::KRaftRules { kraft_controller_epoch }));
+                        let _ = reply.send(Err(CampaignError::HeldByQuorum { kraft_controller_epoch }));
                     }
                 }
                 Ok(Claim::Undecodable(problem)) => {

@@ -3,9 +3,9 @@
 mod active_controller_model;
 mod apache_brokers_model;
 mod load_model;
+mod migration_model;
 mod model;
 mod model_suite;
-mod move_model;
 mod plan;
 mod security_model;
 #[path = "../support/mod.rs"]

@@ -9,7 +9,7 @@ use kedge_metadata_state::{
     },
     sidecar::ReassignmentRequest,
 };
-use kedge_metadata_store::{MigrationZnode, Progress, Registration, Uncarried};
+use kedge_metadata_store::{MigrationZnode, NotCopied, Progress, Registration};
 use kedge_zookeeper::{
     tree::{Tree, read_broker, read_image, read_migration},
     zk::Stat,
@@ -121,7 +121,7 @@ fn real_znodes_become_an_image() {
     assert_eq!((read.uncarried.deletions.len(), read.uncarried.encoded_configs.len()), (1, 0));
 }
 
-/// Which directory holds a replica is nothing that ZooKeeper knows (docs/decisions/0001).
+/// Which directory holds a replica is nothing that ZooKeeper knows (docs/decisions/metadata-records.md).
 #[test]
 fn every_replica_that_is_read_has_the_migrating_directory() {
     let image = read_image(&fixture()).image;
@@ -162,7 +162,7 @@ fn what_cannot_be_carried_is_counted() {
     }
     let read = read_image(&tree);
     assert!(read.bad.is_empty(), "{:?}", read.bad);
-    let Uncarried { deletions, encoded_configs } = &read.uncarried;
+    let NotCopied { deletions, encoded_configs } = &read.uncarried;
     assert!(deletions.iter().eq(["gone"]));
     assert!(encoded_configs.len() == 1 && encoded_configs.iter().all(|name| name.ends_with("password of broker 1")));
     let request =

@@ -15,7 +15,7 @@ use kedge_zookeeper::{
     member::create_top_level,
     plan::ZNODE_BYTES_MAX,
     tree::Tree,
-    zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvents},
+    zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvents},
     znodes,
 };
 use parking_lot::Mutex;
@@ -334,7 +334,7 @@ impl Zk for FaultyZk {
         names
     }
 
-    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<Found>>, ZkError> {
+    async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         self.inner.read_many(reads).await
     }
 

@@ -5,7 +5,7 @@ mod harness;
 #[cfg(feature = "long")]
 mod long_real_ensemble;
 mod real_ensemble;
-mod real_move;
+mod real_migration;
 mod real_security;
 #[path = "../support/mod.rs"]
 mod support;

@@ -15,7 +15,7 @@ use kedge_metadata_store::{
 use kedge_real_parts::{TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 use kedge_zookeeper::{
     follow::Follow as _,
-    zk::{CreateKind, Found, Op, Read, ZkConnector, ZkError, ZkEvent},
+    zk::{CreateKind, Op, Read, ReadResult, ZkConnector, ZkError, ZkEvent},
 };
 use tokio::runtime::Builder;
 
@@ -68,7 +68,7 @@ async fn requests_of_many_reads<const VERSION: usize>() -> usize {
     let reads: Vec<Read> = paths.clone().into_iter().map(Read::Data).chain(paths.map(Read::Children)).collect();
     for _ in 0..N_READS / reads.len() {
         let found = zk.read_many(&reads).await.expect("read");
-        let [Some(Found::Data(data, stat)), None, Some(Found::Children(names)), None] = &found[..] else {
+        let [Some(ReadResult::Data(data, stat)), None, Some(ReadResult::Children(names)), None] = &found[..] else {
             panic!("{found:?}")
         };
         assert_eq!((&data[..], stat.zk_version, names.len()), (&b"x"[..], 0, 0));

@@ -6,7 +6,7 @@ use clap::Args;
 use futures_util::future::join_all;
 use kedge_admin::{
     logins::{LoginArgs, Logins},
-    places::{Places, TREE_TIMEOUT},
+    places::{Places, ZOOKEEPER_TIMEOUT},
 };
 use kedge_client::{servers, tool::ToolError};
 use kedge_inspect::{sessions, tree};
@@ -129,7 +129,7 @@ async fn zookeeper_users(places: &Places, connect: &str) -> Result<ZooKeeperUser
     tree::probe(&ensemble).await.map_err(ToolError::new)?;
     // List the sessions first, so that the session of the read below is not among them.
     let (sessions, not_asked) = sessions::by_address(&ensemble).await;
-    let summary = tree::read_consumers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
+    let summary = tree::read_consumers(&ensemble, ZOOKEEPER_TIMEOUT).await.map_err(ToolError::new)?;
     Ok(ZooKeeperUsers { members: summary.consumer_members, offsets: summary.consumer_offsets, sessions, not_asked })
 }
 

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, io::Write as _, time::Duration};
 use clap::Args;
 use kedge_admin::{
     controllers::{self, Active, Controllers, unexpected},
-    places::TREE_TIMEOUT,
+    places::ZOOKEEPER_TIMEOUT,
 };
 use kedge_client::tool::ToolError;
 use kedge_config::zookeeper_connect;
@@ -17,7 +17,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
     decide::Command,
-    node_api::{ArmCommand, MigrationStatus, NodeReply, NodeRequest, ProblemView},
+    node_api::{MigrationStatus, NodeReply, NodeRequest, ProblemView, SettingsCommand},
     rollback::RollbackCommand,
     state::MigrationState,
 };
@@ -124,7 +124,7 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
     let brokers = match args.zookeeper.clone().or(places.zookeeper.clone()) {
         Some(connect) => {
             let ensemble = places.ensemble(&connect)?;
-            let summary = tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new)?;
+            let summary = tree::read_brokers(&ensemble, ZOOKEEPER_TIMEOUT).await.map_err(ToolError::new)?;
             if let Some(other) = summary.cluster_id.as_ref().filter(|id| **id != active.status.cluster_id) {
                 out.failure(format!("refused: ZooKeeper at {connect} belongs to cluster {other}; nothing was done"))?;
                 return Ok(Exit::Blocked);
@@ -159,8 +159,8 @@ pub(super) async fn start(args: &StartArgs, out: &mut Output<'_>) -> Result<Exit
     if brokers.values().any(AskedBroker::is_ours) {
         let voters = controllers::voters(&places.logins.controllers, &active.address).await?;
         let is_on_brokers = active.status.is_on_brokers;
-        let arm_command = ArmCommand { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
-        match brokers::arm_brokers(&brokers, &arm_command).await {
+        let settings_command = SettingsCommand { cluster_id: active.status.cluster_id.clone(), voters, is_on_brokers };
+        match brokers::send_settings(&brokers, &settings_command).await {
             Ok(armed) if armed.is_empty() => {}
             Ok(armed) => write!(out, "{}", view::wrapped("settings  ", &format!("sent to {}", broker_list(&armed))))?,
             Err(errors) => {

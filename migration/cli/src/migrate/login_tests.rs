@@ -146,7 +146,7 @@ async fn a_broker_may_reject_the_login_on_some_of_its_listeners() {
 
 #[test]
 fn start_needs_to_reach_only_the_brokers_without_the_settings() {
-    let silent = AskedBroker { way: None, answer: Err(NoAnswer::new("connection refused")), apache: None };
+    let silent = AskedBroker { connection: None, answer: Err(NoAnswer::new("connection refused")), apache: None };
     let brokers = (1..=4).map(|id| (id, silent.clone())).collect();
     let mut status = status("prepared");
     for id in [2, 3] {
@@ -160,7 +160,7 @@ fn start_needs_to_reach_only_the_brokers_without_the_settings() {
 
 #[test]
 fn start_is_refused_if_it_would_not_send_the_settings_to_another_version() {
-    let asked = |node| AskedBroker { way: None, answer: Ok(Box::new(node)), apache: None };
+    let asked = |node| AskedBroker { connection: None, answer: Ok(Box::new(node)), apache: None };
     let older = NodeDescription { kedge_version: "0.2.0".to_owned(), ..kedge_inspect::sample::kedge(2) };
     let brokers = [(1, asked(kedge_inspect::sample::kedge(1))), (2, asked(older))].into();
     let mut status = status("prepared");

@@ -9,7 +9,7 @@ use std::{
 use clap::Args;
 use kedge_admin::{
     controllers::{self, Active, Controllers},
-    places::{Places, TREE_TIMEOUT},
+    places::{Places, ZOOKEEPER_TIMEOUT},
 };
 use kedge_client::tool::{ToolError, jvm_options};
 use kedge_inspect::{
@@ -160,7 +160,7 @@ pub(super) async fn inspect(
         for ensemble in [&place.tree].into_iter().chain(&place.acls) {
             tree::probe(ensemble).await?;
         }
-        tree::read_tree_and_offsets(place, TREE_TIMEOUT).await
+        tree::read_summary_and_offsets(place, ZOOKEEPER_TIMEOUT).await
     };
     let mut place = Place::read(places.ensemble(connect)?, &places.keys, &jvm_options()).map_err(ToolError::new)?;
     let mut summary = read(&place).await.map_err(ToolError::new)?;
@@ -297,7 +297,7 @@ fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
         codes::PASSWORDS_UNREADABLE,
         codes::SUPER_USERS_MISSING,
         codes::BROKERS_REFUSED,
-        codes::WAY_CLOSED,
+        codes::CONNECTION_FAILS,
         codes::ZNODES_OPEN,
         codes::SETTINGS_DIFFER,
         codes::NODES_UNCHECKED,
@@ -383,7 +383,7 @@ pub(crate) mod tests {
     fn reported(nodes: &[(&str, &str)], brokers: &[BrokerId], active: Option<&Active>) -> Report {
         let summary = summary(nodes);
         let asked = |broker_id: &BrokerId| AskedBroker {
-            way: None,
+            connection: None,
             apache: None,
             answer: match brokers.contains(broker_id) {
                 true => Ok(Box::new(kedge(*broker_id))),

@@ -10,7 +10,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
     controller_role::{self, Addresses, RoleChange, RoleFacts},
-    node_api::{ArmCommand, MigrationStatus, NodeReply, NodeRequest, ProblemView, Ways},
+    node_api::{ConnectionTests, MigrationStatus, NodeReply, NodeRequest, ProblemView, SettingsCommand},
 };
 use kedge_net::node_api::call;
 use kedge_report::{exit_code::Exit, view};
@@ -82,8 +82,9 @@ pub(super) async fn run(args: &PrepareArgs, out: &mut Output<'_>) -> Result<Exit
     }
     let mut others = cluster.brokers.clone();
     others.retain(|id, asked| !voters.contains_key(id) && asked.is_ours());
-    let command = ArmCommand { cluster_id: cluster.cluster_id.clone(), voters: voters.clone(), is_on_brokers: true };
-    if let Err(errors) = brokers::arm_brokers(&others, &command).await {
+    let command =
+        SettingsCommand { cluster_id: cluster.cluster_id.clone(), voters: voters.clone(), is_on_brokers: true };
+    if let Err(errors) = brokers::send_settings(&others, &command).await {
         let places = errors.iter().map(ToString::to_string);
         return blocked(&[ProblemView::new(codes::ARM_REFUSED, places)], INCOMPLETE, out);
     }
@@ -152,16 +153,16 @@ async fn wait_for_quorum(places: &Places, voters: &Addresses) -> Result<Migratio
 
 /// Asks each voter to test its connections to the others, to explain why no quorum forms. A voter that does not answer is skipped.
 async fn closed_connections(cluster: &Cluster, voters: &Addresses) -> Vec<ProblemView> {
-    let request = NodeRequest::Try(Ways { controllers: voters.clone(), ..Ways::default() });
+    let request = NodeRequest::Try(ConnectionTests { controllers: voters.clone(), ..ConnectionTests::default() });
     let mut problems = Vec::new();
     for id in voters.keys() {
-        let Some((connector, address)) = &cluster.brokers[id].way else { continue };
+        let Some((connector, address)) = &cluster.brokers[id].connection else { continue };
         let Ok(NodeReply::Tried { closed }) = call(connector, address, &request, COMMAND_TIMEOUT).await else {
             continue;
         };
-        problems.extend(closed.into_iter().map(|way| {
-            let code = if way.is_denied { codes::BROKERS_REFUSED } else { codes::WAY_CLOSED };
-            ProblemView::new(code, [format!("broker {id} at {} ({})", way.to, way.why)])
+        problems.extend(closed.into_iter().map(|connection| {
+            let code = if connection.is_denied { codes::BROKERS_REFUSED } else { codes::CONNECTION_FAILS };
+            ProblemView::new(code, [format!("broker {id} at {} ({})", connection.to, connection.why)])
         }));
     }
     problems

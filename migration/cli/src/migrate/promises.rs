@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use kedge_admin::safe_to_restart::verdict;
 use kedge_metadata_state::{
     history::{HistoryEntry, Issuer, Verification},
-    sidecar::{ForeignWrite, MigrationPhase, TreeChange},
+    sidecar::{ForeignWrite, MigrationPhase, ZnodeChange},
 };
 use kedge_migration::{
     codes,
     controller_role::{RoleChange, RoleCommand},
     decide::{Command, MonitoringChange},
     node_api::{
-        ArmCommand, CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView,
+        CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView, SettingsCommand,
     },
     readiness::Problem,
     rollback::RollbackCommand,
@@ -87,7 +87,12 @@ fn documents() -> Vec<(&'static str, Value)> {
     let problems = vec![problem];
     let mut status = tests::status("dual");
     status.blocked = problems.clone();
-    status.foreign_writes.add(&[ForeignWrite { path: String::new(), change: TreeChange::Created, mzxid: None, at: 0 }]);
+    status.foreign_writes.add(&[ForeignWrite {
+        path: String::new(),
+        change: ZnodeChange::Created,
+        mzxid: None,
+        at: 0,
+    }]);
     status.undo_zookeeper = Some(String::new());
     status.is_on_brokers = true;
     status.copy = Some(CopyView::default());
@@ -114,7 +119,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     let requests = [
         NodeRequest::Describe,
         NodeRequest::Try(Default::default()),
-        NodeRequest::Arm(ArmCommand { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
+        NodeRequest::Arm(SettingsCommand { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
         role_command(RoleChange::Add { voters: BTreeMap::new(), may_form_quorum: true }),
         role_command(RoleChange::Remove { has_lost_majority: true }),
         NodeRequest::ReadAhead,

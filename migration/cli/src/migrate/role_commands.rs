@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, io::Write as _, path::PathBuf, time::Duration};
 use clap::Args;
 use kedge_admin::{
     logins::LoginArgs,
-    places::{Places, TREE_TIMEOUT},
+    places::{Places, ZOOKEEPER_TIMEOUT},
     variables,
 };
 use kedge_client::tool::ToolError;
@@ -61,7 +61,8 @@ impl Cluster {
     pub(super) async fn read(args: &RoleArgs, out: &mut Output<'_>) -> Result<Option<Cluster>, ToolError> {
         let places = Places::read(args.from.as_deref(), &args.logins)?;
         let connect = places.zookeeper_or(args.zookeeper.clone())?;
-        let summary = tree::read_brokers(&places.ensemble(&connect)?, TREE_TIMEOUT).await.map_err(ToolError::new)?;
+        let summary =
+            tree::read_brokers(&places.ensemble(&connect)?, ZOOKEEPER_TIMEOUT).await.map_err(ToolError::new)?;
         let cluster_id = summary
             .cluster_id
             .clone()
@@ -81,7 +82,8 @@ impl Cluster {
         change: &RoleChange,
         execute: bool,
     ) -> Result<Answer<RoleFacts>, ToolError> {
-        let (connector, address) = self.brokers[&id].way.as_ref().expect("only brokers that have answered are asked");
+        let (connector, address) =
+            self.brokers[&id].connection.as_ref().expect("only brokers that have answered are asked");
         let command = RoleCommand { cluster_id: self.cluster_id.clone(), execute, change: change.clone() };
         let why = match call(connector, address, &NodeRequest::ControllerRole(command), COMMAND_TIMEOUT).await {
             Ok(NodeReply::ControllerRole(facts)) => return Ok(Ok(facts)),

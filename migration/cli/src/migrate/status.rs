@@ -365,7 +365,7 @@ fn timeline_line(entry: &TimelineEntry) -> String {
 
 #[cfg(test)]
 mod tests {
-    use kedge_metadata_state::sidecar::{ForeignWrite, TreeChange};
+    use kedge_metadata_state::sidecar::{ForeignWrite, ZnodeChange};
     use kedge_migration::node_api::{ProblemView, ProgressView};
 
     use super::*;
@@ -423,8 +423,8 @@ mod tests {
         let write =
             |path: &str, change, mzxid| ForeignWrite { path: path.to_owned(), change, mzxid, at: NOW_MS - 4_000 };
         foreign.foreign_writes.add(&[
-            write("/brokers/topics/made-with-a-tool-of-2018", TreeChange::Created, Some(0x1_0000_0a3f)),
-            write("/config/topics/orders", TreeChange::Deleted, None),
+            write("/brokers/topics/made-with-a-tool-of-2018", ZnodeChange::Created, Some(0x1_0000_0a3f)),
+            write("/config/topics/orders", ZnodeChange::Deleted, None),
         ]);
         foreign.foreign_writes.unacknowledged += 5;
         insta::assert_snapshot!("status_foreign", screen(&foreign, NOW_MS));

@@ -406,19 +406,19 @@ async fn verify_shows_the_proof_and_ends_with_its_verdict() {
         topic_id: "AAAAAAAAAAAAAAAAAAAAAQ".to_owned(),
         partitions: BTreeMap::from([(0, partition.clone())]),
     };
-    let tree = verify::TreeSummary {
+    let tree = verify::ZnodeSummary {
         topics: BTreeMap::from([("orders".to_owned(), topic(&partition)), ("old".to_owned(), topic(&partition))]),
         ..Default::default()
     };
     let image = kedge_metadata_state::Image::empty(kedge_metadata_state::Dialect::ZOOKEEPER);
     let proof =
-        |tree: &verify::TreeSummary| NodeReply::Verified { proof: Box::new(verify::compare(tree, &image, false)) };
+        |tree: &verify::ZnodeSummary| NodeReply::Verified { proof: Box::new(verify::compare(tree, &image, false)) };
     let node = FakeNode::active(&["dual"], proof(&tree)).await;
     let (code, text) = kedge_migrate(&node, "verify").await;
     assert_eq!(code, 1);
     insta::assert_snapshot!("verify_different", text);
 
-    let node = FakeNode::active(&["dual"], proof(&verify::TreeSummary::default())).await;
+    let node = FakeNode::active(&["dual"], proof(&verify::ZnodeSummary::default())).await;
     assert_eq!(kedge_migrate(&node, "verify").await.0, 0);
     let (code, text) = kedge_migrate(&node, "verify --json").await;
     let document: serde_json::Value = serde_json::from_str(&text).expect("JSON");

@@ -2,12 +2,12 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use kedge_migration::verify::TreeSummary;
+use kedge_migration::verify::ZnodeSummary;
 use kedge_net::blocking::may_block;
 use kedge_tree_reader::{RawTree, Summary, summarize};
 use kedge_zookeeper::follow::{Changes, Follow as _};
 
-use super::{Client, InspectError, Place, ROOTS, read_place, tree_summary};
+use super::{Client, InspectError, Place, ROOTS, read_place, znode_summary};
 
 /// Parents of what belongs to one topic.
 const TOPICS: &str = "/brokers/topics";
@@ -16,14 +16,14 @@ const DELETE_TOPICS: &str = "/admin/delete_topics";
 
 /// See the module.
 #[derive(Default)]
-pub struct FollowedTree {
+pub struct FollowedZnodes {
     raw: RawTree,
     changes: Option<Box<dyn Changes>>,
     /// None unless everything was read for a proof.
-    proved: Option<TreeSummary>,
+    proved: Option<ZnodeSummary>,
 }
 
-impl FollowedTree {
+impl FollowedZnodes {
     /// The current metadata, for the checks before a start.
     ///
     /// # Errors
@@ -38,7 +38,7 @@ impl FollowedTree {
     ///
     /// # Errors
     /// Why the last pass failed.
-    pub async fn for_proof(&mut self, place: &Place, timeout: Duration) -> Result<TreeSummary, InspectError> {
+    pub async fn for_proof(&mut self, place: &Place, timeout: Duration) -> Result<ZnodeSummary, InspectError> {
         let known = self.proved.take();
         if known.is_none() {
             self.changes = None;
@@ -49,7 +49,7 @@ impl FollowedTree {
                 (Some(known), Some(changed)) if known.unreadable.is_empty() => {
                     summarize_changed(&self.raw, known, &changed)
                 }
-                _ => tree_summary(&summarize(&self.raw)),
+                _ => znode_summary(&summarize(&self.raw)),
             };
             self.proved.insert(summary).clone()
         }))
@@ -80,7 +80,7 @@ impl FollowedTree {
 }
 
 /// Updates a summary, and decodes only the topics that have changed.
-fn summarize_changed(raw: &RawTree, known: TreeSummary, changed: &BTreeSet<String>) -> TreeSummary {
+fn summarize_changed(raw: &RawTree, known: ZnodeSummary, changed: &BTreeSet<String>) -> ZnodeSummary {
     let topics: BTreeSet<&str> = changed.iter().filter_map(|path| topic_of(path)).collect();
     // '0' follows '/': from `path/` to `path0` is all that lies below `path`.
     let below = |path: &str| format!("{path}/")..format!("{path}0");
@@ -91,8 +91,8 @@ fn summarize_changed(raw: &RawTree, known: TreeSummary, changed: &BTreeSet<Strin
         paths.flat_map(|path| raw.nodes.get_key_value(&path).into_iter().chain(raw.nodes.range(below(&path))));
     let part = others.chain(raw.nodes.range(of_configs.end..)).chain(of_changed);
     let part = RawTree { nodes: part.map(|(path, node)| (path.clone(), node.clone())).collect() };
-    let anew = tree_summary(&summarize(&part));
-    let mut summary = TreeSummary { topics: known.topics, topic_configs: known.topic_configs, ..anew.clone() };
+    let anew = znode_summary(&summarize(&part));
+    let mut summary = ZnodeSummary { topics: known.topics, topic_configs: known.topic_configs, ..anew.clone() };
     for name in topics {
         summary.topics.remove(name);
         summary.topic_configs.remove(name);
@@ -135,7 +135,7 @@ mod tests {
         after.nodes.append(&mut tree(2, &["new", "t"]).nodes);
         let paths = before.nodes.keys().chain(after.nodes.keys());
         let changed = paths.filter(|path| before.nodes.get(*path) != after.nodes.get(*path)).cloned().collect();
-        let whole = |raw| tree_summary(&summarize(raw));
+        let whole = |raw| znode_summary(&summarize(raw));
         assert_eq!(summarize_changed(&after, whole(&before), &changed), whole(&after));
     }
 }

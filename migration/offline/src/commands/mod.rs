@@ -7,7 +7,7 @@ mod cancel;
 mod export;
 mod node;
 
-use kedge_config::{ConfigError, Found, Properties, client_keys, kraft::ZooKeeperBroker};
+use kedge_config::{ConfigError, DirectoryState, Properties, client_keys, kraft::ZooKeeperBroker};
 use kedge_metadata_state::Uuid;
 use kedge_migration::{codes, readiness::Problem};
 use kedge_security::sasl::keys::{JaasSections, jaas_sections};
@@ -87,7 +87,7 @@ impl<'a> Offline<'a> {
         new_directory_id: fn() -> Uuid,
         observer: &'a dyn Observer,
     ) -> Result<Offline<'a>, OfflineError> {
-        properties.settle_directories(Found::under)?;
+        properties.settle_directories(DirectoryState::under)?;
         let broker = ZooKeeperBroker::read(&properties)?;
         let zookeeper = ZooKeeper::new(&broker.zookeeper_connect, &client_keys(properties.iter())?, jvm_options)?;
         let jaas_sections = jaas_sections(jvm_options).map_err(|error| ConfigError::new("KAFKA_OPTS", error))?;

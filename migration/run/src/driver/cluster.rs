@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use kedge_admin::{
     logins::LoginArgs,
-    places::{Places, TREE_TIMEOUT},
+    places::{Places, ZOOKEEPER_TIMEOUT},
     quorum::Quorum,
     safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
 };
@@ -141,7 +141,7 @@ impl<'a> Cluster<'a> {
     }
 
     async fn status_on_zookeeper(&self) -> Result<ClusterStatus, Failure> {
-        let summary = tree::read_brokers(&self.zookeeper, TREE_TIMEOUT)
+        let summary = tree::read_brokers(&self.zookeeper, ZOOKEEPER_TIMEOUT)
             .await
             .map_err(|error| Failure::NotYet(error.to_string()))?;
         self.check_identity(summary.cluster_id.as_deref().unwrap_or("without an ID"), summary.brokers.keys())?;

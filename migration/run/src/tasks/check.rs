@@ -5,10 +5,10 @@ use std::{
     process::Command,
 };
 
-use kedge_admin::{kraft_properties, places::TREE_TIMEOUT};
+use kedge_admin::{kraft_properties, places::ZOOKEEPER_TIMEOUT};
 use kedge_client::tool::{ToolError, block_on, in_file, jvm_options, read_properties};
 use kedge_config::{
-    Found, Properties, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring,
+    DirectoryState, Properties, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring,
     kraft::NodeFile,
 };
 use kedge_inspect::{converted_file, tree};
@@ -146,7 +146,7 @@ fn check_original(job: &Job) -> Result<(), ToolError> {
 fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), ToolError> {
     let assignment = &job.assignment;
     let mut properties = read_properties(path)?;
-    properties.settle_directories(Found::under).map_err(ToolError::new)?;
+    properties.settle_directories(DirectoryState::under).map_err(ToolError::new)?;
     let file = NodeFile::read(&properties).map_err(ToolError::new)?;
     if assignment.node.is_broker() {
         match kraft_properties::stored_node_id(&file, &assignment.cluster_id)? {
@@ -183,7 +183,7 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
     let keys = client_keys(properties.iter()).map_err(ToolError::new)?;
     let connect = keys.get("zookeeper.connect").ok_or_else(|| ToolError::new("its file has no zookeeper.connect"))?;
     let ensemble = tree::ensemble(connect.trim(), &keys, &jvm_options()).map_err(ToolError::new)?;
-    let summary = block_on(async { tree::read_brokers(&ensemble, TREE_TIMEOUT).await.map_err(ToolError::new) })?;
+    let summary = block_on(async { tree::read_brokers(&ensemble, ZOOKEEPER_TIMEOUT).await.map_err(ToolError::new) })?;
     match summary.cluster_id.as_ref() == Some(&assignment.cluster_id) {
         true => Ok(()),
         false => {
@@ -210,7 +210,7 @@ pub(crate) fn try_to_listen(address: &str) -> Result<(), ToolError> {
 
 pub(super) fn check_with_kedge(job: &Job, file: &Path) -> Result<(), ToolError> {
     let mut command = Command::new(&job.assignment.host.kedge);
-    let output = child::run(command.args(["server", "--check-config"]).arg(file), Vec::new(), TREE_TIMEOUT)
+    let output = child::run(command.args(["server", "--check-config"]).arg(file), Vec::new(), ZOOKEEPER_TIMEOUT)
         .map_err(ToolError::new)?;
     let reason = output.stderr.replace(&format!("{}: ", file.display()), "");
     if output.code == Some(0) {

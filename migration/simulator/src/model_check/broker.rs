@@ -5,7 +5,7 @@ use kedge_metadata_store::{
     IsrMemberships, LeaderAndIsr,
     membership::{self, Membership, QuorumStep, Step},
 };
-use kedge_migration::switch::{self, Boot, BootEvidence, TreeRule};
+use kedge_migration::switch::{self, Boot, BootEvidence, ControllerHolder};
 
 use super::{
     Model,
@@ -245,9 +245,9 @@ impl Model {
         reads_log: bool,
     ) -> Result<(), Violation> {
         let tree = match state.zookeeper.holder {
-            Holder::Nobody => TreeRule::Nobody,
-            Holder::Broker(_) | Holder::DeadBroker(_) => TreeRule::Broker,
-            Holder::Quorum { .. } => TreeRule::Quorum,
+            Holder::Nobody => ControllerHolder::Nobody,
+            Holder::Broker(_) | Holder::DeadBroker(_) => ControllerHolder::Broker,
+            Holder::Quorum { .. } => ControllerHolder::Quorum,
         };
         let evidence = BootEvidence {
             is_armed: true,

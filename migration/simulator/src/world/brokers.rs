@@ -12,7 +12,7 @@ use kedge_metadata_store::{
 };
 use kedge_migration::{
     decide::BrokerProcess,
-    switch::{self, Boot, BootEvidence, TreeRule},
+    switch::{self, Boot, BootEvidence, ControllerHolder},
 };
 
 use super::*;
@@ -202,7 +202,7 @@ impl World {
     /// The boot rule, on what a starting node can learn.
     fn boot_broker(&mut self, broker_id: BrokerId) -> Checked {
         let log = self.log();
-        let tree = TreeRule::of(&self.controller_znode());
+        let tree = ControllerHolder::of(&self.controller_znode());
         let is_log_known = self.network.connects(broker_id, log.leader) && !self.random.one_in(5);
         let evidence = BootEvidence {
             is_armed: true,

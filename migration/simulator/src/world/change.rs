@@ -143,7 +143,7 @@ impl World {
     /// Whoever rules ends what has arrived, and serves old tools.
     pub(super) fn look_after_moves(&mut self) -> Checked {
         match self.zookeeper_rules() || self.log().rules() {
-            true => self.decide(reassignment::look_after).map(drop),
+            true => self.decide(reassignment::scan).map(drop),
             false => Ok(()),
         }
     }

@@ -1,12 +1,12 @@
 //! What others write into the tree while the quorum rules: found in time, remembered, put right, acknowledged.
 
-use kedge_metadata_state::{Dialect, sidecar::TreeChange};
+use kedge_metadata_state::{Dialect, sidecar::ZnodeChange};
 
 use super::*;
 use crate::reconcile::tests::{config, image, partition, topic};
 
 fn write(path: &str) -> ForeignWrite {
-    ForeignWrite { path: path.to_owned(), change: TreeChange::Created, mzxid: Some(0x77), at: 5 }
+    ForeignWrite { path: path.to_owned(), change: ZnodeChange::Created, mzxid: Some(0x77), at: 5 }
 }
 
 /// The next full diff, on time.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kedge_cluster::{
     metadata_source::{
         MetadataSource, SourceEvent,
-        rpc::{HostedReplicas, RpcSource, TopicsInTree},
+        rpc::{HostedReplicas, RpcSource, TopicsInZooKeeper},
     },
     zookeeper_apis::serve_zookeeper_apis,
 };
@@ -37,7 +37,7 @@ impl TopicZnode {
 
 /// A znode that is unchanged since its creation.
 fn original(topic_id: Uuid, czxid: i64) -> StoredTopicId {
-    StoredTopicId { topic_id, czxid, created_ms: 1, tree_created_ms: 1, is_original: true }
+    StoredTopicId { topic_id, czxid, created_ms: 1, topics_znode_created_ms: 1, is_original: true }
 }
 
 /// A znode that was written after its creation, by a reassignment or by a change of the ID.
@@ -46,7 +46,7 @@ fn rewritten(topic_id: Uuid, czxid: i64) -> StoredTopicId {
 }
 
 #[async_trait::async_trait]
-impl TopicsInTree for TopicZnode {
+impl TopicsInZooKeeper for TopicZnode {
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
         let without_overrides = |resource| EntityConfigs { resource, overrides: Default::default(), read_number: 0 };
         Ok(resources.into_iter().map(without_overrides).collect())
@@ -153,7 +153,7 @@ async fn a_broker_that_missed_a_deletion_serves_the_next_topic_of_that_name_if_i
         ("the topic ID is edited", rewritten(NEW_ID, 1), false),
         (
             "the topic ID is edited, and the znodes are copied",
-            StoredTopicId { tree_created_ms: 2, ..rewritten(NEW_ID, 2) },
+            StoredTopicId { topics_znode_created_ms: 2, ..rewritten(NEW_ID, 2) },
             false,
         ),
         ("a delayed request for a topic that is gone too", original(Uuid::from_bytes([7; 16]), 3), false),

@@ -36,7 +36,7 @@ use kedge_metadata_state::{
     records::{DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
 use kedge_metadata_store::{
-    FetchAsk, FetchState, FetchVerdict, LeaderAndEpoch, OffsetAndEpoch, Position, QuorumDescription, Registration,
+    FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, Position, QuorumDescription, Registration,
     ReplicaProgress,
     handover::{VoterRequest, VoterResponse},
     memory::MemoryCluster,
@@ -320,7 +320,7 @@ const STATE: FetchState = FetchState { leader: LEADER, high_watermark: 0, log_st
 
 #[async_trait]
 impl Quorum for OneVoter {
-    fn fetch(&self, _: BrokerId, _: FetchAsk, _: usize) -> (FetchVerdict, Bytes, FetchState) {
+    fn fetch(&self, _: BrokerId, _: MetadataFetch, _: usize) -> (FetchVerdict, Bytes, FetchState) {
         (FetchVerdict::Records, Bytes::new(), STATE)
     }
     async fn wait_beyond(&self, _: i64, _: Duration) {}

@@ -25,7 +25,7 @@ fn kraft() -> Dialect {
 
 /// A znode that has been written since its creation.
 fn rewritten(topic_id: Uuid, created_ms: i64) -> StoredTopicId {
-    StoredTopicId { topic_id, czxid: 1, created_ms, tree_created_ms: LONG_AGO_MS, is_original: false }
+    StoredTopicId { topic_id, czxid: 1, created_ms, topics_znode_created_ms: LONG_AGO_MS, is_original: false }
 }
 
 impl TestNode {
@@ -169,7 +169,7 @@ async fn on_zookeeper_the_znode_decides_and_a_migration_changes_nothing() {
         ("created again", NEW_ID, Ok(StoredTopicId { is_original: true, ..invented }), None),
         ("created again and reassigned", NEW_ID, Ok(recreated), None),
         ("an invented ID", NEW_ID, Ok(invented), Some(5)),
-        ("copied znodes", NEW_ID, Ok(StoredTopicId { tree_created_ms: LATER_MS, ..recreated }), Some(5)),
+        ("copied znodes", NEW_ID, Ok(StoredTopicId { topics_znode_created_ms: LATER_MS, ..recreated }), Some(5)),
         ("a dropped ID", zkid, Ok(rewritten(zkid, LONG_AGO_MS)), Some(5)),
         ("an image that lags", NEW_ID, Ok(StoredTopicId { is_original: true, ..rewritten(ORDERS, LATER_MS) }), Some(5)),
         ("no permission", NEW_ID, Err(MemberError::Refused("no permission".to_owned())), Some(5)),

@@ -28,7 +28,7 @@ use kedge_protocol::{
 use kedge_replica::link::{LinkError, SHOWN_TIMEOUT};
 use tokio::time::timeout;
 
-use super::{ZooKeeperLink, shown::Named};
+use super::{ZooKeeperLink, shown::RequestSubjects};
 
 /// Type and name of a resource as asked for, and what became of it.
 struct Answered {
@@ -186,7 +186,7 @@ impl ZooKeeperLink {
         // They were decided on this image.
         let _ = delta.replay_all(units.iter().flat_map(|unit| &unit.records));
         let (after, touched) = delta.apply();
-        let named = Named::configs(touched.configs.into_iter().collect());
+        let named = RequestSubjects::configs(touched.configs.into_iter().collect());
         let expected = named.shown_by(&after);
         let mut images = self.config.image.subscribe();
         let _ = timeout(SHOWN_TIMEOUT, images.wait_for(|now| named.shown_by(&now.image) == expected)).await;

@@ -20,8 +20,8 @@ use tracing::debug;
 
 use super::{ELECTED_TIMEOUT, ZooKeeperLink, find_controller};
 use crate::controller_link::{
+    channel::ActiveController,
     kraft::{envelope, unwrap_envelope},
-    way::ActiveController,
 };
 
 /// Pause between attempts while a controller is being elected.

@@ -21,7 +21,7 @@ use kedge_protocol::{
 
 /// Topics, resources and users that a request may change.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Named {
+pub(super) struct RequestSubjects {
     topics: Vec<String>,
     topic_ids: Vec<TopicId>,
     configs: Vec<ConfigResource>,
@@ -39,12 +39,12 @@ pub(super) struct Shown {
     scram: Vec<Option<UserScramCredentialRecord>>,
 }
 
-impl Named {
+impl RequestSubjects {
     /// What a request names.
-    pub(super) fn by(context: &RequestContext, request: &Bytes) -> Result<Named, DecodeError> {
+    pub(super) fn by(context: &RequestContext, request: &Bytes) -> Result<RequestSubjects, DecodeError> {
         let api_version = context.api_version;
         let input = &mut decode_budget::for_request(context.api_key, Decoder::new(request.clone()));
-        let mut named = Named::default();
+        let mut named = RequestSubjects::default();
         match context.api_key {
             ApiKey::CREATE_TOPICS => {
                 let request = CreateTopicsRequest::decode(api_version, input)?;
@@ -83,8 +83,8 @@ impl Named {
         Ok(named)
     }
 
-    pub(super) fn configs(configs: Vec<ConfigResource>) -> Named {
-        Named { configs, ..Named::default() }
+    pub(super) fn configs(configs: Vec<ConfigResource>) -> RequestSubjects {
+        RequestSubjects { configs, ..RequestSubjects::default() }
     }
 
     /// Their state in this image.

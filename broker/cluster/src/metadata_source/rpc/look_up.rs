@@ -27,7 +27,7 @@ type StoredIds = BTreeMap<String, StoredTopicId>;
 
 /// What ZooKeeper has about topics that are new to a broker, beyond what the controller's requests say.
 #[async_trait]
-pub trait TopicsInTree: Send + Sync {
+pub trait TopicsInZooKeeper: Send + Sync {
     /// See [`kedge_metadata_store::Member::configs`].
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError>;
 
@@ -95,7 +95,11 @@ impl Shared {
 
     /// Reads the ids that an old controller does not send. A name that had no replica here may belong to a new topic by now,
     /// because a deletion does not wait for such a broker.
-    async fn read_missing_ids(&self, tree: &dyn TopicsInTree, topics: &[NamedTopic]) -> Result<StoredIds, ErrorCode> {
+    async fn read_missing_ids(
+        &self,
+        tree: &dyn TopicsInZooKeeper,
+        topics: &[NamedTopic],
+    ) -> Result<StoredIds, ErrorCode> {
         let image = self.lock().image.clone();
         let lacks_id = |topic: &&NamedTopic| {
             let is_doubtful = |known| topic.is_hosted && !convert::has_replica(&image, known, self.broker_id);
@@ -108,7 +112,7 @@ impl Shared {
     /// Reads the configs that the image lacks. Also returns the hosted topics whose configs cannot be decoded.
     async fn read_configs(
         &self,
-        tree: &dyn TopicsInTree,
+        tree: &dyn TopicsInZooKeeper,
         topics: &[NamedTopic],
     ) -> Result<(BTreeMap<ConfigResource, EntityConfigs>, BTreeSet<String>), ErrorCode> {
         let (defaults, unknown) = {
@@ -137,7 +141,7 @@ impl Shared {
     /// The znodes that [`super::recreation`] needs. Those in `already_read` are not read again.
     async fn read_znodes(
         &self,
-        tree: &dyn TopicsInTree,
+        tree: &dyn TopicsInZooKeeper,
         topics: &[NamedTopic],
         mut already_read: StoredIds,
     ) -> Result<StoredIds, ErrorCode> {

@@ -54,7 +54,10 @@ impl KnownZnodes {
         let is_proven_by = |known: &SeenZnode| match known.stored.topic_id == stored.topic_id {
             // Another request has brought this ID during the read.
             true => known.replaces_other_ids,
-            false => known.stored.czxid != stored.czxid && known.stored.tree_created_ms == stored.tree_created_ms,
+            false => {
+                known.stored.czxid != stored.czxid
+                    && known.stored.topics_znode_created_ms == stored.topics_znode_created_ms
+            }
         };
         SeenZnode {
             stored,

@@ -32,7 +32,7 @@ fn start(base: &Image) -> (RpcInlet, tokio::sync::watch::Receiver<Image>) {
     start_on(base, None)
 }
 
-fn start_on(base: &Image, tree: Option<Arc<dyn TopicsInTree>>) -> (RpcInlet, tokio::sync::watch::Receiver<Image>) {
+fn start_on(base: &Image, tree: Option<Arc<dyn TopicsInZooKeeper>>) -> (RpcInlet, tokio::sync::watch::Receiver<Image>) {
     let (mut source, inlet) = RpcSource::start(OWN_ID, base, link(Authority::ZooKeeper), tree);
     let (sender, image) = tokio::sync::watch::channel(base.clone());
     tokio::spawn(async move {
@@ -384,7 +384,7 @@ impl FakeZooKeeper {
 }
 
 #[async_trait]
-impl TopicsInTree for FakeZooKeeper {
+impl TopicsInZooKeeper for FakeZooKeeper {
     async fn configs(&self, resources: Vec<ConfigResource>) -> Result<Vec<EntityConfigs>, MemberError> {
         let read_number = self.reads.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
         let mut configs = Vec::new();
@@ -407,7 +407,9 @@ impl TopicsInTree for FakeZooKeeper {
     async fn ids(&self, topic_names: Vec<String>) -> Result<BTreeMap<String, StoredTopicId>, MemberError> {
         let stored = match *self.orders.lock() {
             (_, Stored::Unreachable) => return Err(MemberError::Unavailable("test".to_owned())),
-            (topic_id, _) => StoredTopicId { topic_id, czxid: 1, created_ms: 1, tree_created_ms: 1, is_original: true },
+            (topic_id, _) => {
+                StoredTopicId { topic_id, czxid: 1, created_ms: 1, topics_znode_created_ms: 1, is_original: true }
+            }
         };
         Ok(topic_names.into_iter().zip([stored]).collect())
     }

@@ -43,7 +43,7 @@ impl MetadataSource for ScriptedLog {
 }
 
 struct FakeZooKeeper {
-    view: watch::Sender<TreeView>,
+    view: watch::Sender<ControllerView>,
     calls: Mutex<Vec<&'static str>>,
     undo_addresses: Mutex<Vec<String>>,
     /// How often the link is asked for before this broker is registered in ZooKeeper.
@@ -51,8 +51,8 @@ struct FakeZooKeeper {
 }
 
 #[async_trait]
-impl TreeSide for FakeZooKeeper {
-    fn tree(&self) -> watch::Receiver<TreeView> {
+impl ZooKeeperSide for FakeZooKeeper {
+    fn tree(&self) -> watch::Receiver<ControllerView> {
         self.view.subscribe()
     }
 
@@ -77,7 +77,7 @@ impl TreeSide for FakeZooKeeper {
 
 struct FakeRules;
 
-impl SwitchRules for FakeRules {
+impl SwitchCheck for FakeRules {
     fn problems(&self, before: &Image, copied: Option<&Image>, after: &Image) -> Vec<String> {
         let is_lost = |name: &&String| copied.iter().chain([&after]).all(|image| image.topics.get(name).is_none());
         let lost = before.topics.by_name.keys().filter(is_lost);
@@ -115,8 +115,8 @@ fn copy() -> Vec<Record> {
     [topic(), vec![state(ZkMigrationState::Migration)]].concat()
 }
 
-fn controller_view(controller_id: Option<BrokerId>, kraft_controller_epoch: i32) -> TreeView {
-    TreeView { controller: ControllerZnode { controller_id, kraft_controller_epoch }, is_current: true }
+fn controller_view(controller_id: Option<BrokerId>, kraft_controller_epoch: i32) -> ControllerView {
+    ControllerView { controller: ControllerZnode { controller_id, kraft_controller_epoch }, is_current: true }
 }
 
 fn new_process() -> SharedMembership {

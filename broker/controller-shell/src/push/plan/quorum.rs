@@ -1,6 +1,6 @@
 //! What the active controller of a quorum sends to Apache Kafka brokers in migration mode. Pure.
 //!
-//! See `docs/decisions/0022-apache-brokers-under-the-quorum.md`.
+//! See `docs/decisions/apache-brokers.md`.
 
 use std::{collections::BTreeSet, sync::Arc};
 

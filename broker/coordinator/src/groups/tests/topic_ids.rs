@@ -46,7 +46,8 @@ impl Run {
     fn resolve(&mut self, is_original: bool) {
         let mut image = Image::empty(Dialect::ZOOKEEPER);
         image.topics.by_name.insert("t".to_owned(), NEW_ID);
-        let znode = StoredTopicId { topic_id: NEW_ID, czxid: 1, created_ms: 1, tree_created_ms: 0, is_original };
+        let znode =
+            StoredTopicId { topic_id: NEW_ID, czxid: 1, created_ms: 1, topics_znode_created_ms: 0, is_original };
         let doubts = Doubts::from([("t".to_owned(), [OLD_ID].into())]);
         let znodes = BTreeMap::from([("t".to_owned(), znode)]);
         self.core.resolve_doubts(0, &Findings { doubts: &doubts, image: &image, znodes: Some(&znodes) });

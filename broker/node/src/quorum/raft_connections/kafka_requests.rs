@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
 use kedge_metadata_state::BrokerId;
-use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch, handover::Candidacy};
+use kedge_metadata_store::{LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Candidacy};
 use kedge_net::client::{ClientError, NodeConnection};
 use kedge_protocol::{
     ErrorCode, Uuid,
@@ -124,7 +124,7 @@ impl Sender {
         }
     }
 
-    fn fetch(&self, ask: FetchAsk) -> FetchRequest {
+    fn fetch(&self, ask: MetadataFetch) -> FetchRequest {
         let partition = fetch_request::FetchPartition {
             current_leader_epoch: ask.current_leader_epoch,
             fetch_offset: ask.fetch_offset,

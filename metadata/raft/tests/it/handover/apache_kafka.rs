@@ -11,7 +11,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::{MetadataVersion, Record, split_mix::mix};
-use kedge_metadata_store::{FetchAsk, LeaderAndEpoch, OffsetAndEpoch, handover::Candidacy};
+use kedge_metadata_store::{LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Candidacy};
 use kedge_protocol::{
     ErrorCode,
     batch::{BatchHeader, BatchIter},
@@ -385,7 +385,7 @@ impl ApacheKafka {
 
     async fn fetch(&self, leader: LeaderAndEpoch) {
         let (leader_id, epoch, end) = (leader.leader_id.unwrap(), leader.leader_epoch, self.state().end());
-        let ask = FetchAsk {
+        let ask = MetadataFetch {
             current_leader_epoch: epoch,
             fetch_offset: end.end_offset,
             last_fetched_epoch: end.leader_epoch,
@@ -444,7 +444,7 @@ impl ApacheKafka {
         if is_granted { KafkaBody::VoteGranted } else { KafkaBody::Code(ErrorCode::NONE) }
     }
 
-    fn serve_fetch(&self, state: &mut State, from: i32, ask: FetchAsk) -> KafkaBody {
+    fn serve_fetch(&self, state: &mut State, from: i32, ask: MetadataFetch) -> KafkaBody {
         if ask.current_leader_epoch != state.epoch || state.followers.is_none() {
             return KafkaBody::Code(ErrorCode::NOT_LEADER_OR_FOLLOWER);
         }

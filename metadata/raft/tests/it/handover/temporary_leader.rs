@@ -2,7 +2,7 @@
 
 use std::{fs, time::Duration};
 
-use kedge_metadata_store::{FetchAsk, FetchVerdict};
+use kedge_metadata_store::{FetchVerdict, MetadataFetch};
 use kedge_protocol::ErrorCode;
 use kedge_raft::RaftNode;
 use tokio::time::{Instant, sleep};
@@ -121,7 +121,7 @@ async fn a_temporary_leader_commits_nothing_and_resigns_when_the_candidate_fails
     let node = wait_for_temporary_leader(&mixed, ids[2]).await;
     mixed.kill(ids[1]).await;
     let status = node.status();
-    let ask = FetchAsk {
+    let ask = MetadataFetch {
         current_leader_epoch: status.epoch,
         fetch_offset: status.log_end_offset,
         last_fetched_epoch: status.last_epoch,

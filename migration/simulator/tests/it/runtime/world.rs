@@ -29,7 +29,7 @@ use kedge_migration::{
         self, MigrationConfig, MigrationHandle,
         ports::{Described, FeedSender, FleetPort, Ports, PushPort, QuorumPort, SecondReader, Silence, UndoPort, feed},
     },
-    verify::{self, TreeSummary},
+    verify::{self, ZnodeSummary},
 };
 use kedge_simulator::quorum::Quorum;
 use kedge_zookeeper::{
@@ -46,7 +46,7 @@ pub(super) const CONTROLLERS: [BrokerId; 2] = [100, 101];
 const BROKERS: [BrokerId; 3] = [1, 2, 3];
 const DEADLINE: Duration = Duration::from_secs(300);
 /// How long the second reader tries.
-const TREE_TIMEOUT: Duration = Duration::from_secs(20);
+const ZOOKEEPER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// What every controller of the cluster sees.
 pub(super) struct Shared {
@@ -299,9 +299,9 @@ impl SecondReader for Reader {
             ..Default::default()
         })
     }
-    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
+    async fn znode_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
         if !self.0.zookeeper.is_available() {
-            tokio::time::sleep(TREE_TIMEOUT).await;
+            tokio::time::sleep(ZOOKEEPER_TIMEOUT).await;
             return Err(NoAnswer::new("ZooKeeper does not answer"));
         }
         let pass = self.0.next_pass.lock().take();
@@ -310,7 +310,7 @@ impl SecondReader for Reader {
         }
         let raw = self.0.raw_tree();
         let cluster_id = raw.get(znodes::CLUSTER_ID).map(|node| znodes::decode_cluster_id(&node.data).unwrap());
-        Ok(TreeSummary { cluster_id, ..verify::summarize(&self.0.tree()) })
+        Ok(ZnodeSummary { cluster_id, ..verify::summarize(&self.0.tree()) })
     }
 }
 

@@ -9,8 +9,8 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     codes,
     decide::BrokerKind,
-    files::ClosedWay,
-    node_api::{NodeReply, NodeRequest, Ways},
+    files::FailedConnection,
+    node_api::{ConnectionTests, NodeReply, NodeRequest},
 };
 use kedge_net::{
     apache_probes::{self, ProbeError},
@@ -31,11 +31,11 @@ const ALL_CONNECTIONS_TIMEOUT: Duration = Duration::from_secs(20);
 pub async fn ask(
     connector: &SharedConnector,
     nodes: &BTreeMap<BrokerId, String>,
-    ways: &Ways,
-) -> BTreeMap<BrokerId, Vec<ClosedWay>> {
+    connections: &ConnectionTests,
+) -> BTreeMap<BrokerId, Vec<FailedConnection>> {
     let mut asked = JoinSet::new();
     for (node_id, address) in nodes.clone() {
-        let (connector, request) = (connector.clone(), NodeRequest::Try(ways.clone()));
+        let (connector, request) = (connector.clone(), NodeRequest::Try(connections.clone()));
         asked.spawn(async move {
             match call(&connector, &address, &request, ALL_CONNECTIONS_TIMEOUT).await {
                 Ok(NodeReply::Tried { closed }) => Some((node_id, closed)),
@@ -47,17 +47,21 @@ pub async fn ask(
 }
 
 /// Connects to all nodes of one role at once, authenticates, and sends a request that needs a node's permissions.
-pub async fn closed(connector: &SharedConnector, role: &str, nodes: &BTreeMap<BrokerId, String>) -> Vec<ClosedWay> {
+pub async fn closed(
+    connector: &SharedConnector,
+    role: &str,
+    nodes: &BTreeMap<BrokerId, String>,
+) -> Vec<FailedConnection> {
     let mut tried = JoinSet::new();
     for (node_id, address) in nodes.clone() {
         tried.spawn(try_connection(connector.clone(), format!("{role} {node_id}"), address));
     }
-    let mut closed: Vec<ClosedWay> = tried.join_all().await.into_iter().flatten().collect();
+    let mut closed: Vec<FailedConnection> = tried.join_all().await.into_iter().flatten().collect();
     closed.sort_by(|a, b| a.to.cmp(&b.to));
     closed
 }
 
-async fn try_connection(connector: SharedConnector, to: String, address: String) -> Option<ClosedWay> {
+async fn try_connection(connector: SharedConnector, to: String, address: String) -> Option<FailedConnection> {
     // Every Kedge answers this, if only by a refusal.
     match call::<_, NodeReply>(&connector, &address, &NodeRequest::Describe, CONNECTION_TIMEOUT).await {
         Ok(_) => {}
@@ -67,23 +71,23 @@ async fn try_connection(connector: SharedConnector, to: String, address: String)
             return try_push(&connector, to, &address).await;
         }
         Err(error) => {
-            return is_turned_away(&error).then(|| ClosedWay { to, why: error.to_string(), is_denied: false });
+            return is_turned_away(&error).then(|| FailedConnection { to, why: error.to_string(), is_denied: false });
         }
     }
-    let asked = call(&connector, &address, &NodeRequest::Try(Ways::default()), CONNECTION_TIMEOUT).await;
+    let asked = call(&connector, &address, &NodeRequest::Try(ConnectionTests::default()), CONNECTION_TIMEOUT).await;
     let Ok(NodeReply::Refused { problems }) = asked else { return None };
     let denial = problems.into_iter().find(|problem| problem.is(codes::NOT_AUTHORIZED))?;
-    Some(ClosedWay { to, why: denial.places.join(", "), is_denied: true })
+    Some(FailedConnection { to, why: denial.places.join(", "), is_denied: true })
 }
 
 /// Sends an Apache Kafka broker in migration mode a controller's request that has no effect.
-async fn try_push(connector: &SharedConnector, to: String, address: &str) -> Option<ClosedWay> {
+async fn try_push(connector: &SharedConnector, to: String, address: &str) -> Option<FailedConnection> {
     let probed = async {
         let mut connection = NodeConnection::connect(connector, address, "kedge", CONNECTION_TIMEOUT).await?;
         apache_probes::is_registered(&mut connection, 0, CONNECTION_TIMEOUT).await
     };
     let error = probed.await.err()?;
-    Some(ClosedWay { to, why: error.to_string(), is_denied: matches!(error, ProbeError::NotAuthorized) })
+    Some(FailedConnection { to, why: error.to_string(), is_denied: matches!(error, ProbeError::NotAuthorized) })
 }
 
 /// A node that is down, or does not run Kedge, is reported by other checks.

@@ -92,7 +92,7 @@ async fn migrate_and_roll_back(version: ZooKeeperVersion) {
     let late = broker.commit(Fence::ControllerTerm(&term), unit(vec![elect(2)])).await;
     assert_eq!(late, Err(CommitError::Fenced));
     let refused = broker.campaign(Candidate { node_id: 1, at: AT_MS }).await;
-    assert_eq!(refused, Err(CampaignError::KRaftRules { kraft_controller_epoch: 4 }));
+    assert_eq!(refused, Err(CampaignError::HeldByQuorum { kraft_controller_epoch: 4 }));
     let controller = member.controller().await.unwrap();
     assert_eq!((controller.controller_id, controller.kraft_controller_epoch), (Some(3000), 4));
 

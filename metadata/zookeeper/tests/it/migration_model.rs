@@ -6,7 +6,7 @@ use std::sync::Arc;
 use kedge_metadata_state::{
     TopicId,
     diff::{DiffScope, diff},
-    sidecar::TreeChange,
+    sidecar::ZnodeChange,
 };
 use kedge_metadata_store::{
     CampaignError, ClaimError, CommitError, ConsumerPartition, ControllerZnode, EntityConfigs, Fence, KRaftEpoch,
@@ -65,7 +65,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
             }
         }
         let refused = broker.campaign(candidate(1)).await;
-        assert_eq!(refused, Err(CampaignError::KRaftRules { kraft_controller_epoch: 4 }));
+        assert_eq!(refused, Err(CampaignError::HeldByQuorum { kraft_controller_epoch: 4 }));
         let superseded = seize(&open_mirror(&cluster, 3001), 3001, 3).await;
         assert_eq!(superseded, Err(ClaimError::Superseded { kraft_controller_epoch: 4 }));
 
@@ -88,7 +88,7 @@ async fn a_cluster_is_seized_mirrored_padded_and_taken_back() {
         assert!(matches!(outcomes[..], [Outcome::Conflict { .. }]), "{outcomes:?}");
         let listed = quorum.barrier_and_relist(&claim).await.expect("read under the claim").foreign_writes;
         let [written] = &listed[..] else { panic!("{listed:?}") };
-        assert_eq!((written.path.as_str(), written.change), ("/config/topics/orders", TreeChange::Changed));
+        assert_eq!((written.path.as_str(), written.change), ("/config/topics/orders", ZnodeChange::Changed));
         let node = cluster.tree().node("/config/topics/orders").expect("there").stat;
         assert_eq!(written.mzxid, Some(node.mzxid));
         let outcomes = quorum.apply(&claim, plan.clone()).await.expect("mirrored");

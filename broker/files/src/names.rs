@@ -10,17 +10,20 @@ pub struct PrivateName {
     /// How the page shows it. `{}` stands for `name`.
     pattern: &'static str,
     holds: &'static str,
+    /// Empty for the files of [`run`].
     if_damaged: &'static str,
 }
 
 /// Declares a constant for each name, and a table of them.
 macro_rules! names {
-    ($table:ident: $($constant:ident = $name:literal in $pattern:literal, $holds:literal, $if_damaged:expr;)*) => {
+    ($table:ident: $($constant:ident = $name:literal in $pattern:literal, $holds:literal $(, $if_damaged:expr)?;)*) => {
         $(#[doc = $holds] pub const $constant: &str = $name;)*
         const $table: &[PrivateName] =
-            &[$(PrivateName { name: $name, pattern: $pattern, holds: $holds, if_damaged: $if_damaged }),*];
+            &[$(PrivateName { name: $name, pattern: $pattern, holds: $holds, if_damaged: [$($if_damaged,)? ""][0] }),*];
     };
 }
+
+pub mod run;
 
 /// For a directory, and for a file whose content is not read.
 const NO_CONTENT: &str = "–";
@@ -147,7 +150,7 @@ const SECTIONS: [(&str, &[PrivateName]); 3] = [
     ("In `__cluster_metadata-0`", IN_METADATA_LOG),
 ];
 
-/// Every private name.
+/// Every private name in a log directory.
 pub fn all() -> impl Iterator<Item = &'static PrivateName> {
     SECTIONS.into_iter().flat_map(|(_, names)| names)
 }
@@ -159,6 +162,12 @@ pub fn markdown() -> String {
         writeln!(text, "\n## {heading}\n\n| Name | Content | If it is damaged |\n|---|---|---|").expect("a string");
         for PrivateName { name, pattern, holds, if_damaged } in names {
             writeln!(text, "| `{}` | {holds} | {if_damaged} |", pattern.replace("{}", name)).expect("a string");
+        }
+    }
+    for (heading, introduction, names) in run::SECTIONS {
+        writeln!(text, "\n## {heading}\n\n{introduction}| Name | Content |\n|---|---|").expect("a string");
+        for PrivateName { name, pattern, holds, .. } in names {
+            writeln!(text, "| `{}` | {holds} |", pattern.replace("{}", name)).expect("a string");
         }
     }
     text

@@ -5,6 +5,7 @@ mod line;
 use std::collections::BTreeMap;
 
 use kedge_config::host_and_port;
+use kedge_files::names::run::{FINALIZE_BACKUP_PREFIX, QUORUM_REPORT, UPGRADE_BACKUP_PREFIX};
 use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
 use kedge_migration::canary;
 
@@ -81,11 +82,13 @@ impl Commands {
             C::Rollback => on_quorum("migrate rollback").and(self.execute()).and(wait),
             C::PreviewFinalize => on_quorum("migrate finalize"),
             C::BackUp => {
-                return on_quorum("metadata-quorum").and(self.logins()).and(self.backup(&self.plan_dir, "finalize"));
+                return on_quorum("metadata-quorum")
+                    .and(self.logins())
+                    .and(self.backup(&self.plan_dir, FINALIZE_BACKUP_PREFIX));
             }
             C::Finalize => on_quorum("migrate finalize").and(self.execute()).and(wait),
             C::Report => on_quorum("migrate report")
-                .option("out", &self.plan_dir.join("report"))
+                .option("out", &self.plan_dir.join(QUORUM_REPORT))
                 .optional("sign", self.signing_key.as_ref()),
             C::CheckApache4 => on_quorum("handover check"),
             C::Release(id) => on_quorum("handover release").option("voter", &Value::text(id)).and(self.execute()),
@@ -146,7 +149,7 @@ impl Commands {
 
     /// Writes a backup to `dir`, from the directory of the voter that has this properties file.
     pub fn back_up_voter(&self, file: &Value, dir: &Value) -> CommandLine {
-        CommandLine::new("metadata-quorum").and(self.backup(dir, "upgrade")).option("config", file)
+        CommandLine::new("metadata-quorum").and(self.backup(dir, UPGRADE_BACKUP_PREFIX)).option("config", file)
     }
 
     pub fn check_offline(&self, node: &OfflineNode) -> CommandLine {
@@ -227,8 +230,8 @@ impl Commands {
         CommandLine::new("--execute").option("cluster", &self.cluster_id)
     }
 
-    fn backup(&self, dir: &Value, next_step: &str) -> CommandLine {
-        CommandLine::new("backup").option("out", &dir.join(&format!("before-{next_step}-{}.backup", self.time)))
+    fn backup(&self, dir: &Value, prefix: &str) -> CommandLine {
+        CommandLine::new("backup").option("out", &dir.join(&format!("{prefix}{}.backup", self.time)))
     }
 
     fn offline_quorum(&self) -> CommandLine {

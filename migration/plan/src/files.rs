@@ -12,15 +12,13 @@ use kedge_config::{
     Properties,
     kraft::{listener_prefix, property_line},
 };
+use kedge_files::names::run::{ADDITIONS_FILE_SUFFIX, CLIENT_FILE, CONTROLLER_FILE_PREFIX, SECRET_FILE};
 use kedge_metadata_state::BrokerId;
 use kedge_security::{Secret, sasl::jaas};
 
 use self::writer::{Values, Writer};
 use super::{cluster::Broker, controller_listener::Credentials, layout::Layout};
 
-/// The file for `--controller-config`.
-pub const CLIENT_FILE_NAME: &str = "controller-client.properties";
-pub const SECRET_FILE_NAME: &str = "controller-secret.properties";
 /// The name of the config provider that reads a broker's file.
 pub const BROKER_PROVIDER: &str = "brokerfile";
 /// The name of the config provider that reads the file with the generated password.
@@ -49,7 +47,7 @@ pub struct Login {
 pub struct Files {
     /// Each file's content, by file name.
     pub texts: BTreeMap<String, String>,
-    /// The text of [`SECRET_FILE_NAME`], which only its owner may read.
+    /// The text of [`SECRET_FILE`], which only its owner may read.
     pub secret: Option<Secret>,
     /// Whether the brokers have credentials that are not in their properties files.
     pub needs_jaas_file: bool,
@@ -64,11 +62,11 @@ pub struct Files {
 pub struct NeedsBrokerFile;
 
 pub fn controller_file_name(node_id: BrokerId) -> String {
-    format!("controller-{node_id}.properties")
+    format!("{CONTROLLER_FILE_PREFIX}{node_id}.properties")
 }
 
 pub fn additions_file_name(broker_id: BrokerId) -> String {
-    format!("broker-{broker_id}-additions.properties")
+    format!("broker-{broker_id}{ADDITIONS_FILE_SUFFIX}")
 }
 
 pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBrokerFile> {
@@ -101,7 +99,7 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
         files.texts.insert(additions_file_name(broker_id), text(&title, &writer.additions(broker_id)));
     }
     if needs_client_file(&writer, inputs) {
-        files.texts.insert(CLIENT_FILE_NAME.to_owned(), text("The file for --controller-config", &writer.client()));
+        files.texts.insert(CLIENT_FILE.to_owned(), text("The file for --controller-config", &writer.client()));
     }
     if layout.credentials == Credentials::Generated {
         let values = Values::from([(PASSWORD_KEY.to_owned(), inputs.login.password.reveal().to_owned())]);

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
+use kedge_files::names::run::CLIENT_FILE;
 use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    files::{CLIENT_FILE_NAME, Files, additions_file_name, controller_file_name},
+    files::{Files, additions_file_name, controller_file_name},
     layout::{Layout, Paths},
     routes::Route,
     steps::{self, FAULT_TOLERANT_VOTERS, Setup, Step, StepName, Target},
 };
 
-pub const FILE_NAME: &str = "plan.json";
 const FORMAT: u32 = 1;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -103,7 +103,7 @@ impl Procedure {
             route: layout.route,
             target: layout.target,
             paths: layout.paths.clone(),
-            has_client_file: files.texts.contains_key(CLIENT_FILE_NAME),
+            has_client_file: files.texts.contains_key(CLIENT_FILE),
             release_version: layout.release_version().map(str::to_owned),
             has_downtime: layout.route != Route::Offline
                 && (cluster.partitions_without_spare_replica > 0 || restarts_only_voter),

@@ -16,11 +16,12 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use kedge_files::names::run::CLIENT_FILE;
 use kedge_metadata_state::BrokerId;
 
 use crate::{
     commands::{CommandLine, Commands, Value},
-    files::{CLIENT_FILE_NAME, Files, controller_file_name},
+    files::{Files, controller_file_name},
     layout::Layout,
     operations::{self, Operation},
     procedure::Procedure,
@@ -28,8 +29,6 @@ use crate::{
     state::{ClusterStatus, Direction},
     steps::{Setup, Step, StepName},
 };
-
-pub const FILE_NAME: &str = "runbook.md";
 
 struct Runbook<'a> {
     layout: &'a Layout<'a>,
@@ -59,7 +58,7 @@ fn commands(layout: &Layout<'_>, files: &Files) -> Commands {
         plan_dir: Value::variable("PLAN"),
         from: layout.paths.from.as_ref().map(Value::text),
         command_config: layout.paths.command_config.as_ref().map(Value::text),
-        controller_config: files.texts.contains_key(CLIENT_FILE_NAME).then(|| plan_file(CLIENT_FILE_NAME)),
+        controller_config: files.texts.contains_key(CLIENT_FILE).then(|| plan_file(CLIENT_FILE)),
         time: "$(date +%Y%m%d-%H%M%S)".to_owned(),
         wait_timeout: None,
         has_canary: true,

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use kedge_files::names::run::RUNBOOK_FILE;
 use kedge_report::view;
 
 use super::{
     monitoring::Monitoring,
     routes::{Comparison, Plan},
-    runbook,
     steps::{FAULT_TOLERANT_VOTERS, Target},
 };
 
@@ -35,7 +35,7 @@ pub fn screen(plan: &Plan) -> String {
         text.push_str(&view::wrapped("quorum   ", SMALL_QUORUM));
     }
     text.push_str(&monitoring(&plan.monitoring));
-    let is_shown = |path: &&String| plan.written.len() <= FILES_SHOWN || path.ends_with(runbook::FILE_NAME);
+    let is_shown = |path: &&String| plan.written.len() <= FILES_SHOWN || path.ends_with(RUNBOOK_FILE);
     text.extend(plan.written.iter().filter(is_shown).map(|path| format!("wrote    {}\n", view::printable(path))));
     text.extend(plan.to_do.iter().map(|to_do| view::wrapped("to do    ", &to_do.replace('`', ""))));
     let next = match plan.written.is_empty() {

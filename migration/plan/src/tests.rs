@@ -7,6 +7,7 @@ use kedge_config::{
     kraft::{NodeFile, Role, ZooKeeperBroker},
     quorum_voters,
 };
+use kedge_files::names::run::CLIENT_FILE;
 use kedge_inspect::converted_file;
 use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_migration::{codes, readiness::Problem};
@@ -271,7 +272,7 @@ fn kedge_brokers_restart_only_if_their_files_lack_the_controller_listener() {
     assert_eq!(restarts(&cluster), 0);
     let files = files_of(&layout(&cluster, Route::Combined, "").unwrap(), Some(WITH_SCRAM)).unwrap();
     assert!(files.secret.is_none() && files.texts.len() == 1, "{files:?}");
-    assert!(files.texts[files::CLIENT_FILE_NAME].contains("\nsecurity.protocol=SSL\n"), "{files:?}");
+    assert!(files.texts[CLIENT_FILE].contains("\nsecurity.protocol=SSL\n"), "{files:?}");
 }
 
 #[test]

@@ -20,6 +20,7 @@ use std::{
 
 use kedge_admin::logins::LoginArgs;
 use kedge_client::tool::jvm_options;
+use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE};
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
 use kedge_migration::{codes, node_api::ProblemView};
 use kedge_net::clock::{Clock as _, SystemClock};
@@ -46,7 +47,7 @@ pub use self::{
 use crate::{
     child,
     hosts::Hosts,
-    protocol::{BUNDLE_FILE, Check, KRAFT_FILE, MIGRATION_FILE, ServiceView, Task},
+    protocol::{Check, ServiceView, Task},
 };
 
 /// What the operator has asked for.

@@ -8,8 +8,6 @@ use kedge_plan::{procedure::Procedure, routes::Route, steps::Setup};
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
 
-pub const FILE_NAME: &str = "inventory.properties";
-
 /// A key with its default and its comment.
 pub(crate) type Key = (&'static str, &'static str, &'static str);
 

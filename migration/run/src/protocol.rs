@@ -8,6 +8,9 @@ use std::{
     time::Duration,
 };
 
+use kedge_files::names::run::{
+    APACHE_4_SCRIPT, FILES_DIR, KEDGE_SCRIPT, MIGRATION_SCRIPT, SELF_CONTAINED_SCRIPT, STOPPED_SCRIPT,
+};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
 use kedge_plan::{files::BROKER_PROVIDER, procedure::Node, routes::Route, state::Entry, steps::Setup, world::Action};
@@ -22,24 +25,18 @@ pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
 /// After this silence, a host releases its lock and takes no further request.
 pub const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 
-pub const MIGRATION_FILE: &str = "migration.properties";
-pub const KRAFT_FILE: &str = "kraft.properties";
-pub const SELF_CONTAINED_FILE: &str = "server.properties";
-pub const BUNDLE_FILE: &str = "cluster.bundle";
 /// An empty volume in each pod, for the log files of Apache Kafka 4.
 pub const POD_LOG_DIR: &str = "/var/log/kedge-run";
-
-pub(crate) const STOPPED_SCRIPT: &str = "start-nothing.sh";
 
 /// The file that starts a setup. None for the original setup.
 pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
     Some(match setup {
         Setup::Original => return None,
         Setup::Stopped => STOPPED_SCRIPT,
-        Setup::Migration => "start-migration.sh",
-        Setup::KedgeKraft => "start-kedge.sh",
-        Setup::Apache4 => "start-apache-4.sh",
-        Setup::SelfContained => "start.sh",
+        Setup::Migration => MIGRATION_SCRIPT,
+        Setup::KedgeKraft => KEDGE_SCRIPT,
+        Setup::Apache4 => APACHE_4_SCRIPT,
+        Setup::SelfContained => SELF_CONTAINED_SCRIPT,
     })
 }
 
@@ -75,7 +72,7 @@ impl Assignment {
 
     /// Belongs to the service's user. Only that user reads and writes there.
     pub fn files_dir(&self) -> PathBuf {
-        self.node_dir().join("files")
+        self.node_dir().join(FILES_DIR)
     }
 
     /// Whether the plan's settings take values from a broker's original file.

@@ -15,6 +15,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_admin::kraft_properties;
 use kedge_client::tool::{ToolError, in_file};
 use kedge_config::kraft::property_line;
+use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE};
 use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
 use kedge_plan::{
     commands,
@@ -26,7 +27,7 @@ use kedge_report::view;
 use crate::{
     child,
     host::files::{self, Access},
-    protocol::{BUNDLE_FILE, Job, KRAFT_FILE, MIGRATION_FILE, Task, TaskOutput},
+    protocol::{Job, Task, TaskOutput},
 };
 
 pub fn perform(job: &Job) -> Result<TaskOutput, ToolError> {

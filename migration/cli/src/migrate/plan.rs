@@ -14,6 +14,7 @@ use clap::Args;
 use kedge_admin::kraft_properties::own_jaas_sections;
 use kedge_client::tool::{ToolError, in_file, jvm_options, read_properties};
 use kedge_config::{Properties, create_private_file, jvm_monitoring, kraft::NodeFile, quorum_voters};
+use kedge_files::names::run::{INVENTORY_FILE, PLAN_FILE, RUNBOOK_FILE, SECRET_FILE};
 use kedge_inspect::converted_file;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::{random_bytes, random_uuid};
@@ -135,13 +136,11 @@ fn write_files(
     let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };
     let mut files = files::files(&layout, &inputs).map_err(ToolError::new)?;
     let runbook = runbook::runbook(&layout, plan, &files);
-    files.texts.insert(runbook::FILE_NAME.to_owned(), runbook);
+    files.texts.insert(RUNBOOK_FILE.to_owned(), runbook);
     let procedure = Procedure::new(&layout, &files, random_uuid().to_string());
     let hosts = kubernetes::inventory::template(&procedure).unwrap_or_else(|| inventory::template(&procedure));
-    files.texts.insert(inventory::FILE_NAME.to_owned(), hosts);
-    files
-        .texts
-        .insert(procedure::FILE_NAME.to_owned(), serde_json::to_string_pretty(&procedure).map_err(ToolError::new)?);
+    files.texts.insert(INVENTORY_FILE.to_owned(), hosts);
+    files.texts.insert(PLAN_FILE.to_owned(), serde_json::to_string_pretty(&procedure).map_err(ToolError::new)?);
 
     std::fs::create_dir_all(directory)
         .map_err(|error| in_file(directory)(format!("cannot create the directory: {error}")))?;
@@ -155,7 +154,7 @@ fn write_files(
         plan.written.push(path.display().to_string());
     }
     if let Some(secret) = files.secret {
-        let path = directory.join(files::SECRET_FILE_NAME);
+        let path = directory.join(SECRET_FILE);
         create_private_file(&path, secret.reveal().as_bytes()).map_err(in_file(&path))?;
         plan.written.push(path.display().to_string());
     }

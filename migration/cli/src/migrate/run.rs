@@ -16,6 +16,7 @@ use clap::Args;
 use kedge_admin::logins::LoginArgs;
 use kedge_client::tool::{ToolError, in_file};
 use kedge_config::read_text;
+use kedge_files::names::run::{PLAN_FILE, RUN_LOG_FILE};
 use kedge_plan::{
     engine::{Options, Outcome},
     procedure::{self, Procedure},
@@ -30,7 +31,6 @@ use self::screen::Screen;
 use crate::execute::ExecuteArgs;
 
 const NEEDS_APPROVAL: Exit = Exit::Answer(5);
-const LOG_FILE: &str = "run.log";
 const NOTHING_CHANGED: &str = "Nothing was changed.";
 
 /// Arguments of `kedge migrate run`.
@@ -110,7 +110,7 @@ impl RunArgs {
 }
 
 pub(super) fn read_plan(dir: &Path) -> Result<Procedure, ToolError> {
-    let path = dir.join(procedure::FILE_NAME);
+    let path = dir.join(PLAN_FILE);
     let text = read_text(&path)
         .map_err(|error| in_file(&path)(format!("{error}. Write a plan with kedge migrate plan --out DIR")))?;
     let procedure: Procedure = serde_json::from_str(&text).map_err(in_file(&path))?;
@@ -178,7 +178,7 @@ fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outa
 
 /// Opens the run's log file, and makes a signal say which nodes are down.
 fn prepare_to_execute(args: &RunArgs, outage: &Outage, screen: &mut Screen) -> Result<(), ToolError> {
-    let path = args.plan.join(LOG_FILE);
+    let path = args.plan.join(RUN_LOG_FILE);
     let command: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let log = File::options().create(true).append(true).open(&path);
     log.and_then(|log| screen.output.begin_log(log, &command.join(" "))).map_err(in_file(&path))?;

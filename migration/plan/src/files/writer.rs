@@ -6,11 +6,10 @@ use kedge_config::{
     is_sensitive, key_spec,
     kraft::{LISTENER_NAMES, PROTOCOL_MAP, is_needed_by_controllers, is_reference, listener_prefix},
 };
+use kedge_files::names::run::{CLIENT_FILE, SECRET_FILE};
 use kedge_metadata_state::BrokerId;
 
-use super::{
-    AUTHORIZER, BROKER_PROVIDER, CLIENT_FILE_NAME, JAAS, PASSWORD_KEY, SECRET_FILE_NAME, SECRET_PROVIDER, SUPER_USERS,
-};
+use super::{AUTHORIZER, BROKER_PROVIDER, JAAS, PASSWORD_KEY, SECRET_PROVIDER, SUPER_USERS};
 use crate::{cluster::ID_GENERATION, controller_listener::Credentials, layout::Layout, routes::Route};
 
 const PROVIDERS: &str = "config.providers";
@@ -142,7 +141,7 @@ impl Writer<'_> {
                 }
                 Some(key) => values.extend(self.reference(&file, &key, JAAS)),
                 None => self.to_do.push(format!(
-                    "Make `{CLIENT_FILE_NAME}` readable only by its owner. Then set `{JAAS}` in it to the brokers' \
+                    "Make `{CLIENT_FILE}` readable only by its owner. Then set `{JAAS}` in it to the brokers' \
                      {mechanism} login module from your JAAS file."
                 )),
             }
@@ -183,7 +182,7 @@ impl Writer<'_> {
     /// The login module of the generated user. On a node, the module also accepts logins as this user.
     fn generated_module(&self, is_node: bool) -> String {
         let user = self.user;
-        let password = format!("${{{SECRET_PROVIDER}:{}/{SECRET_FILE_NAME}:{PASSWORD_KEY}}}", self.layout.paths.plan);
+        let password = format!("${{{SECRET_PROVIDER}:{}/{SECRET_FILE}:{PASSWORD_KEY}}}", self.layout.paths.plan);
         let accepted = if is_node { format!(" user_{user}=\"{password}\"") } else { String::new() };
         format!("{PLAIN_MODULE} required username=\"{user}\" password=\"{password}\"{accepted};")
     }
@@ -251,9 +250,9 @@ impl Writer<'_> {
         if value.contains("${") {
             let files = match new_key {
                 _ if new_key.starts_with(&listener_prefix(&self.layout.listener.name)) => "each node's file".to_owned(),
-                JAAS => format!("`{CLIENT_FILE_NAME}`"),
+                JAAS => format!("`{CLIENT_FILE}`"),
                 _ if CLIENT_KEYS.iter().any(|start| new_key.starts_with(start)) => {
-                    format!("`{CLIENT_FILE_NAME}` and any controller's file")
+                    format!("`{CLIENT_FILE}` and any controller's file")
                 }
                 _ => "each controller's file".to_owned(),
             };

@@ -1,18 +1,18 @@
 //! The commands of each operation, with the words that precede them. Pure.
 
+use kedge_files::names::run::{BUNDLE_FILE, SECRET_FILE};
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE, oldest_peer_version::Release};
 use kedge_report::view::quoted;
 
 use super::{Runbook, plan_file, restart::Program};
 use crate::{
     commands::{OfflineNode, Value},
-    files::{SECRET_FILE_NAME, additions_file_name},
+    files::additions_file_name,
     operations::{ClusterOperation, HostOperation, Operation},
     routes::Route,
     steps::{Setup, StepName},
 };
 
-pub(super) const BUNDLE: &str = "cluster.bundle";
 const FEATURES_TOOL: &str = "\"$KAFKA_4_HOME/bin/kafka-features.sh\"";
 pub(super) const EXAMPLE_RELEASE: &str = "4.4";
 
@@ -76,7 +76,7 @@ impl Runbook<'_> {
         let (migration_file, kraft_file) = (self.file(id, Setup::Migration), self.file(id, Setup::KedgeKraft));
         let controller = self.procedure.nodes[&id].controller_dir.as_ref().map(|dir| (id, Value::text(dir)));
         let offline = OfflineNode { file: migration_file.clone(), controller };
-        let bundle = plan_file(BUNDLE);
+        let bundle = plan_file(BUNDLE_FILE);
         match operation {
             H::WriteMigrationFile => self.write_migration_file(id),
             H::WriteKraftFile if step == StepName::ConvertFiles => {
@@ -143,10 +143,7 @@ impl Runbook<'_> {
     fn append_additions(&mut self, broker_id: BrokerId) {
         let layout = self.layout;
         if self.files.secret.is_some() {
-            self.run(
-                "",
-                &format!("# Checks that the password can be read.\ncat \"$PLAN/{SECRET_FILE_NAME}\" > /dev/null"),
-            );
+            self.run("", &format!("# Checks that the password can be read.\ncat \"$PLAN/{SECRET_FILE}\" > /dev/null"));
         }
         let original = quoted(&layout.broker_file(broker_id));
         // The two line breaks end the original's last line, even if it has no line break or ends with a backslash.

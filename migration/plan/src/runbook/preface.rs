@@ -1,13 +1,10 @@
 //! What the runbook says before its first step. Pure.
 
+use kedge_files::names::run::{CLIENT_FILE, SECRET_FILE};
 use kedge_report::view::quoted;
 
 use super::Runbook;
-use crate::{
-    controller_listener::Credentials,
-    files::{CLIENT_FILE_NAME, SECRET_FILE_NAME},
-    routes::Plan,
-};
+use crate::{controller_listener::Credentials, routes::Plan};
 
 /// The commands' `--bootstrap-server` has at most this many brokers.
 const BOOTSTRAP_SERVERS: usize = 3;
@@ -106,7 +103,7 @@ impl Runbook<'_> {
             };
             self.say(&format!(
                 "The brokers authenticate to each other with SCRAM, which voters cannot use. The controller listener \
-                 therefore uses PLAIN, with a new user for the nodes. Its password is in `{SECRET_FILE_NAME}`. On every \
+                 therefore uses PLAIN, with a new user for the nodes. Its password is in `{SECRET_FILE}`. On every \
                  host, that file must belong to the user that runs Kafka, and have the mode 0600.{clear_text}"
             ));
         }
@@ -116,10 +113,10 @@ impl Runbook<'_> {
                  files refer to them for passwords and other settings.",
             );
         }
-        let has_client_file = self.files.texts.contains_key(CLIENT_FILE_NAME);
+        let has_client_file = self.files.texts.contains_key(CLIENT_FILE);
         if has_client_file {
             self.say(&format!(
-                "The commands connect to the controllers with `--controller-config` and `{CLIENT_FILE_NAME}`. Pass it \
+                "The commands connect to the controllers with `--controller-config` and `{CLIENT_FILE}`. Pass it \
                  to every other `kedge migrate` or `kedge handover` command too."
             ));
         }

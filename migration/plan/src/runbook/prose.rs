@@ -1,11 +1,10 @@
 //! What the runbook says before and after the commands of a step. Pure.
 
-use super::{
-    Runbook,
-    operation::{BUNDLE, EXAMPLE_RELEASE},
-};
+use kedge_files::names::run::{BUNDLE_FILE, CLIENT_FILE};
+
+use super::{Runbook, operation::EXAMPLE_RELEASE};
 use crate::{
-    files::{BROKER_PROVIDER, CLIENT_FILE_NAME, SECRET_PROVIDER},
+    files::{BROKER_PROVIDER, SECRET_PROVIDER},
     routes::Route,
     state::Direction,
     steps::{FAULT_TOLERANT_VOTERS, Step, StepName},
@@ -83,7 +82,7 @@ impl Runbook<'_> {
                 "**Back up every directory in `log.dirs` on every broker now**, for example with a snapshot of its volume, \
                  and keep ZooKeeper's data. Once a node has started in KRaft mode, this backup is the only way back."
             }
-            S::Adopt => &format!("`{BUNDLE}` contains secrets. Copy it to every host over a secure channel."),
+            S::Adopt => &format!("`{BUNDLE_FILE}` contains secrets. Copy it to every host over a secure channel."),
             S::StartKraft => {
                 "**There is no [way back](#go-back-to-zookeeper) once a node has started.** Do not format any directory."
             }
@@ -119,8 +118,8 @@ impl Runbook<'_> {
              3. Run `systemctl daemon-reload`.",
         );
         if self.has_references() {
-            let client_file = match self.files.texts.contains_key(CLIENT_FILE_NAME) {
-                true => format!(" Do the same in `{CLIENT_FILE_NAME}`."),
+            let client_file = match self.files.texts.contains_key(CLIENT_FILE) {
+                true => format!(" Do the same in `{CLIENT_FILE}`."),
                 false => String::new(),
             };
             self.say(&format!(
@@ -192,9 +191,9 @@ impl Runbook<'_> {
                 "The cluster has the `metadata.version` of Kafka 3.9. `docs/offline.md` shows how to enable the features of \
                  Kafka 4.\n\n{KEEP_ZOOKEEPER}"
             ),
-            StepName::RemoveLeftovers if is_offline => {
-                &format!("Delete every copy of `{BUNDLE}`. You can now stop ZooKeeper, unless something else uses it.")
-            }
+            StepName::RemoveLeftovers if is_offline => &format!(
+                "Delete every copy of `{BUNDLE_FILE}`. You can now stop ZooKeeper, unless something else uses it."
+            ),
             StepName::RemoveLeftovers => "You can now stop ZooKeeper, unless something else uses it.",
             _ => return,
         };

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use kedge_admin::logins::LoginArgs;
+use kedge_files::names::run::MIGRATION_FILE;
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
     commands::{Commands, OfflineNode, Value},
@@ -11,7 +12,7 @@ use kedge_plan::{
 };
 
 use super::Settings;
-use crate::protocol::{Assignment, MIGRATION_FILE};
+use crate::protocol::Assignment;
 
 /// The client files of the command line, or else those of the plan.
 pub fn logins(given: &LoginArgs, plan_dir: &Path, procedure: &Procedure) -> LoginArgs {

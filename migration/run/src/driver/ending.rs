@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use kedge_client::tool::in_file;
+use kedge_files::names::run::LEFTOVERS_FILE;
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
 use kedge_migration::canary;
 use kedge_plan::{
@@ -23,11 +24,10 @@ use crate::{
 };
 
 const COMPLETE: &str = "The migration is complete, and the cluster no longer uses ZooKeeper.";
-/// In the plan's directory. The list needs the cluster's configs, and a later run may no longer have the files with the
-/// credentials.
-const LEFTOVERS_FILE: &str = "leftovers.txt";
 
 /// The message of a plan whose last step is complete.
+///
+/// The list of leftovers is stored, because it needs the cluster's configs, and a later run may no longer have the files with the credentials.
 pub(super) fn finished(plan_dir: &Path) -> String {
     let found = std::fs::read_to_string(plan_dir.join(LEFTOVERS_FILE))
         .map(|text| format!(" The clean-up has found this:\n{text}"));

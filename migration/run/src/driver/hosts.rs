@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::read_text;
+use kedge_files::names::run::INVENTORY_FILE;
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_uuid;
 use kedge_plan::{files::SECRET_FILE_NAME, procedure::Procedure, world::Failure};
@@ -21,7 +22,7 @@ const REQUEST_TIMEOUT_MIN: Duration = Duration::from_secs(300);
 
 /// Adds the steps that the kind of hosts in the inventory needs.
 pub fn complete_procedure(plan_dir: &Path, procedure: &mut Procedure) -> Result<(), ToolError> {
-    let path = plan_dir.join(inventory::FILE_NAME);
+    let path = plan_dir.join(INVENTORY_FILE);
     if kubernetes::inventory::read(&read_properties(&path)?, procedure).map_err(in_file(&path))?.is_none() {
         procedure.add_clean_up();
     }
@@ -29,7 +30,7 @@ pub fn complete_procedure(plan_dir: &Path, procedure: &mut Procedure) -> Result<
 }
 
 pub(super) fn open(plan_dir: &Path, procedure: &Procedure, timeout: Duration) -> Result<Box<dyn Hosts>, Failure> {
-    let path = plan_dir.join(inventory::FILE_NAME);
+    let path = plan_dir.join(INVENTORY_FILE);
     let file = read_properties(&path).map_err(failed)?;
     let invalid = |error: InventoryError| failed(in_file(&path)(error));
     let assign = |hosts: BTreeMap<BrokerId, Host>| assignments(plan_dir, procedure, hosts).map_err(failed);

@@ -14,6 +14,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use kedge_files::names::run::{ORIGINAL_SCRIPT, PROCESS_FILE};
 use kedge_plan::state::ProcessId;
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
@@ -30,8 +31,6 @@ use super::{
 };
 use crate::protocol::{Assignment, Detached, Launch, OutputFile, Request, ServiceView};
 
-const RECORD_FILE: &str = "process.json";
-pub(super) const ORIGINAL_SCRIPT: &str = "start-original.sh";
 /// An init script may have ended before its broker has become a JVM.
 const INIT_SCRIPT_TIME: Duration = Duration::from_secs(10);
 
@@ -72,7 +71,7 @@ impl Adopted {
         };
         match outside {
             Some(process) => search::check_is_unmanaged(&process, unit)?,
-            None if assignment.node_dir().join(RECORD_FILE).exists() => {}
+            None if assignment.node_dir().join(PROCESS_FILE).exists() => {}
             None => return Ok(None),
         }
         let unit = has_systemd.then(|| Systemd::open(unit, Owner::AdoptedBroker)).transpose()?;
@@ -84,13 +83,13 @@ impl Adopted {
     }
 
     fn read(&self) -> Result<Record, HostError> {
-        let path = self.path(RECORD_FILE);
+        let path = self.path(PROCESS_FILE);
         let Some(text) = read_optional(&path)? else { return Ok(Record::default()) };
         serde_json::from_str(&text).or_else(|_| refuse(format!("{} is damaged", path.display())))
     }
 
     fn write(&self, record: &Record) -> Result<(), HostError> {
-        replace_file(&self.path(RECORD_FILE), json(record).to_string(), Access::Private)
+        replace_file(&self.path(PROCESS_FILE), json(record).to_string(), Access::Private)
     }
 
     fn unit_status(&self, record: &Record) -> Result<ServiceStatus, HostError> {

@@ -23,6 +23,7 @@ use std::{
 };
 
 use kedge_config::host_and_port;
+use kedge_files::names::run::{COMPOSE_FILE, CONTAINER_FILE, FILES_DIR, ORIGINAL_DIR};
 use kedge_plan::{steps::Setup, world::Failure};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -50,7 +51,6 @@ use crate::{
     tasks::{apache::parse_feature_levels, check::try_to_listen},
 };
 
-const RECORD_FILE: &str = "container.json";
 const REPLACED_SUFFIX: &str = "-replaced-by-kedge";
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -119,7 +119,7 @@ impl Docker {
     }
 
     fn stored_record(&self) -> Result<Option<Record>, HostError> {
-        let path = self.path(RECORD_FILE);
+        let path = self.path(CONTAINER_FILE);
         let parsed = read_optional(&path)?.map(|text| serde_json::from_str(&text)).transpose();
         parsed.or_else(|_| refuse(format!("{} is damaged", path.display())))
     }
@@ -151,7 +151,7 @@ impl Docker {
     }
 
     fn write(&self, record: &Record) -> Result<(), HostError> {
-        replace_file(&self.path(RECORD_FILE), json(record).to_string(), Access::Private)
+        replace_file(&self.path(CONTAINER_FILE), json(record).to_string(), Access::Private)
     }
 
     /// The image does not have a file that the operator has copied into the container, and `--back` needs it.
@@ -304,7 +304,7 @@ impl Docker {
                 })?;
             }
             dir = temporary.path().join("node");
-            let files = dir.join("files");
+            let files = dir.join(FILES_DIR);
             fs::create_dir_all(&files)
                 .and_then(|()| chown(&files, Some(job.launch.uid), None))
                 .and_then(|()| fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o700)))
@@ -395,7 +395,7 @@ impl Driver for Docker {
             }
             docker(&["rm", &replaced])?;
         }
-        let path = self.path(compose::FILE_NAME);
+        let path = self.path(COMPOSE_FILE);
         match compose::override_file(&record.original, &spec, &self.assignment.node_dir()).filter(|_| script.is_some())
         {
             Some(text) => replace_file(&path, text, Access::Everyone),
@@ -411,13 +411,14 @@ impl Driver for Docker {
 
     fn view(&self) -> ServiceView {
         let is_of_compose = self.record().is_ok_and(|record| compose::service(&record.original).is_some());
-        let changed_files = is_of_compose.then(|| self.path(compose::FILE_NAME)).into_iter().collect();
+        let changed_files = is_of_compose.then(|| self.path(COMPOSE_FILE)).into_iter().collect();
         ServiceView { name: format!("the Docker container {}", self.name), changed_files, notes: Vec::new() }
     }
 
     fn launch(&self, process: &NodeProcess) -> Result<Launch, HostError> {
         let facts = spec::facts(&self.record()?.original);
-        let request = Request::Capture(Box::new(Capture { pid: process.id().pid, facts, dir: self.path("original") }));
+        let request =
+            Request::Capture(Box::new(Capture { pid: process.id().pid, facts, dir: self.path(ORIGINAL_DIR) }));
         let own = std::env::current_exe().map_err(HostError::at(Path::new("/proc/self/exe")))?;
         let captured: Captured = service_user::call(Command::new(own), &request)?;
         Ok(self.captured.borrow_mut().insert(captured).launch.clone())
@@ -448,7 +449,7 @@ impl Driver for Docker {
             format!(
                 "Once the service {service} is replaced, add -f {} to every command of Compose. Without it, Compose may create the \
                  original broker again.",
-                self.path(compose::FILE_NAME).display()
+                self.path(COMPOSE_FILE).display()
             )
         };
         let mut warnings: Vec<String> = compose::service(&self.record()?.original).map(warning).into_iter().collect();

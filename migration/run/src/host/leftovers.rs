@@ -7,17 +7,17 @@
 
 use std::path::{Path, PathBuf};
 
+use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, ORIGINAL_SCRIPT, SELF_CONTAINED_FILE};
 use kedge_plan::{files::SECRET_FILE_NAME, steps::Setup};
 
 use super::{
     HostError,
-    adopted::ORIGINAL_SCRIPT,
-    processes::{self, ProcessInfo},
+    adopted::processes::{self, ProcessInfo},
     references::{self, paths_in, text_of},
     script,
     systemd::Systemd,
 };
-use crate::protocol::{Assignment, KRAFT_FILE, Launch, Leftovers, MIGRATION_FILE, SELF_CONTAINED_FILE};
+use crate::protocol::{Assignment, Launch, Leftovers};
 
 /// The scripts need the libraries, so these are kept or removed together.
 const PROGRAM_DIRS: [&str; 4] = ["bin", "libs", "licenses", "site-docs"];

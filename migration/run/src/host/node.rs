@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, SELF_CONTAINED_FILE};
 use kedge_plan::{
     state::{Intent, NodeStatus, Process},
     steps::Setup,
@@ -27,9 +28,7 @@ use super::{
 };
 use crate::{
     inventory::Service,
-    protocol::{
-        Assignment, Check, Job, KRAFT_FILE, Launch, Leftovers, MIGRATION_FILE, SELF_CONTAINED_FILE, Task, TaskOutput,
-    },
+    protocol::{Assignment, Check, Job, Launch, Leftovers, Task, TaskOutput},
 };
 
 pub(super) struct Node {

@@ -4,6 +4,7 @@
 
 use std::path::Path;
 
+use kedge_files::names::run::{KRAFT_FILE, LAUNCH_FILE, ORIGINAL_DIR};
 use kedge_plan::steps::Setup;
 use rustix::process::geteuid;
 
@@ -16,9 +17,7 @@ use super::{
     saved_files::SavedFiles,
     saved_settings, script, service_user,
 };
-use crate::protocol::{Assignment, Job, KRAFT_FILE, Launch, PodTask, Task, TaskOutput};
-
-const LAUNCH_FILE: &str = "launch.json";
+use crate::protocol::{Assignment, Job, Launch, PodTask, Task, TaskOutput};
 
 pub(super) fn find_broker() -> Result<Option<NodeProcess>, HostError> {
     NodeProcess::find(&processes::all()?)
@@ -38,7 +37,7 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
     // The root file system may be read-only.
     let temporary = tempfile::tempdir_in(&dir).map_err(HostError::at(&dir))?;
     let is_check = matches!(task, Task::Check(_));
-    let mut saved = SavedFiles::new(&facts, if is_check { temporary.path() } else { &dir }.join("original"));
+    let mut saved = SavedFiles::new(&facts, if is_check { temporary.path() } else { &dir }.join(ORIGINAL_DIR));
     let mut warnings: Vec<String> = Vec::new();
     let mut launch = if runs_original {
         saved_settings::save(original_launch()?, &facts, &mut saved, &mut warnings)?

@@ -7,6 +7,7 @@ use std::{
 };
 
 use kedge_config::{java_agents::JavaAgent, log4j};
+use kedge_files::names::run::{KRAFT_FILE, LOG_LEVELS_FILE, LOGS_DIR, MIGRATION_FILE, SELF_CONTAINED_FILE};
 use kedge_plan::steps::Setup;
 use kedge_report::view::quoted;
 
@@ -18,10 +19,9 @@ use super::{
 };
 use crate::{
     inventory::Host,
-    protocol::{Assignment, KRAFT_FILE, Launch, MIGRATION_FILE, SELF_CONTAINED_FILE, script_name},
+    protocol::{Assignment, Launch, script_name},
 };
 
-const LOG_LEVELS_FILE: &str = "log-levels.properties";
 /// The Log4j 2 file of Apache Kafka 4, and of Confluent Platform 8.
 const LOG4J2_FILES: [&str; 2] = ["config/log4j2.yaml", "etc/kafka/log4j2.yaml"];
 /// The variables that belong to one process. Apache Kafka's scripts add `-daemon` to `EXTRA_ARGS`.
@@ -155,7 +155,7 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
         variables.insert(log4j::VARIABLE.to_owned(), option.unwrap_or_default());
         // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
         let present = variables.get(LOG_FILES_DIR_VARIABLE).cloned();
-        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file("logs")));
+        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file(LOGS_DIR)));
         if let Some(home) = &assignment.host.kafka_4_java_home {
             variables.insert("JAVA_HOME".to_owned(), home.clone());
             // Java 17 does not start with Java 8's options for the GC log, and the check of the host leaves them out.
@@ -175,7 +175,7 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
     if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) && !launch.environment.contains_key("LOG_DIR") {
         text += &format!(
             "# Its JVM does not start without its GC log.\n[ -w \"$LOG_DIR\" ] || LOG_DIR={}\n",
-            quoted(&assignment.file("logs"))
+            quoted(&assignment.file(LOGS_DIR))
         );
     }
     let program = match apache_home(assignment, setup) {

@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use kedge_files::names::run::{FILES_DIR, OUTPUT_FILE};
 use kedge_plan::{routes::Route, state::ProcessId, steps::Setup};
 use rustix::{
     fs::OFlags,
@@ -101,7 +102,7 @@ pub(super) fn detach(Detached { launch, script, output }: &Detached) -> Result<O
     });
     become_user(launch)?;
     let append = |path: &Path| File::options().create(true).append(true).open(path).map_err(HostError::at(path));
-    let spare = script.with_file_name("files").join("output.log");
+    let spare = script.with_file_name(FILES_DIR).join(OUTPUT_FILE);
     let log = inherited.or_else(|| append(&output.as_ref()?.path).ok()).map_or_else(|| append(&spare), Ok)?;
     let mut command = Command::new("/bin/sh");
     command.arg(script).env_clear().stdin(Stdio::null()).stderr(log.try_clone().map_err(HostError::at(script))?);

@@ -7,6 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_files::names::run::{LOCK_FILE, STATE_FILE};
 use kedge_log::META_PROPERTIES;
 use kedge_plan::{
     state::{Entry, Intent, ProcessId, is_taken_back},
@@ -84,7 +85,7 @@ impl Store {
     /// False if another run has the lock.
     pub(super) fn lock(&mut self) -> Result<bool, HostError> {
         create_dir(&self.dir)?;
-        let path = self.dir.join("lock");
+        let path = self.dir.join(LOCK_FILE);
         let file = File::options().append(true).create(true).mode(0o600).open(&path).map_err(HostError::at(&path))?;
         match flock(&file, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => self.lock = Some(file),
@@ -99,7 +100,7 @@ impl Store {
     }
 
     fn path(&self) -> PathBuf {
-        self.dir.join("state.json")
+        self.dir.join(STATE_FILE)
     }
 
     pub(super) fn read(&self) -> Result<Stored, HostError> {

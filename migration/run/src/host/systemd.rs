@@ -16,6 +16,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_files::names::run::{DROP_IN, FILES_DIR, REPLACED_UNIT_SUFFIX, STOP_DROP_IN, STOPPED_SCRIPT};
+
 use self::unit::{Unit, systemctl};
 use super::{
     HostError,
@@ -23,15 +25,10 @@ use super::{
     processes, references, refuse,
     service::{Driver, ServiceStatus},
 };
-use crate::protocol::{Launch, STOPPED_SCRIPT, ServiceView};
+use crate::protocol::{Launch, ServiceView};
 
 const UNITS: &str = "/etc/systemd/system";
 const RUNTIME_UNITS: &str = "/run/systemd/system";
-/// Drop-ins apply in the order of their names, and `override.conf` comes after any number.
-const DROP_IN: &str = "zz-kedge.conf";
-const STOP_DROP_IN: &str = "zz-kedge-stop.conf";
-/// Of a file that the clean-up has replaced.
-const ORIGINAL_SUFFIX: &str = ".before-kedge";
 const HEADER: &str = "# Written by kedge migrate run.\n";
 /// Apache Kafka's stop script signals every broker on the host, and cannot find Kedge. A JVM exits with 143 after SIGTERM.
 const STOP_SETTINGS: &str = "ExecStop=\nKillMode=control-group\nKillSignal=SIGTERM\nSuccessExitStatus=143\n";
@@ -126,7 +123,7 @@ impl Systemd {
         let listed = [unit.get("FragmentPath"), unit.get("SourcePath")].map(PathBuf::from);
         let (name, drop_ins) = (self.unit.clone(), format!("{}.d", self.unit));
         Ok(move |path: &Path| {
-            path.file_name().is_some_and(|it| it.to_string_lossy().trim_end_matches(ORIGINAL_SUFFIX) == name)
+            path.file_name().is_some_and(|it| it.to_string_lossy().trim_end_matches(REPLACED_UNIT_SUFFIX) == name)
                 || path.parent().is_some_and(|dir| dir.ends_with(&drop_ins))
                 || listed.iter().any(|own| references::is_same(own, path))
         })
@@ -186,7 +183,7 @@ impl Systemd {
             service.extend((!groups.is_empty()).then(|| format!("SupplementaryGroups={}\n", groups.join(" "))));
         }
         if sandbox::has_read_only_paths(&settings) {
-            service += &format!("ReadWritePaths=\"-{}\"\n", script.with_file_name("files").display());
+            service += &format!("ReadWritePaths=\"-{}\"\n", script.with_file_name(FILES_DIR).display());
         }
         let description = if self.owner == Owner::Controller { "KRaft controller" } else { "Kafka broker" };
         Ok(match self.is_new {

@@ -11,6 +11,7 @@ use kedge_config::{
     DirectoryState, Properties, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring,
     kraft::NodeFile,
 };
+use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE};
 use kedge_inspect::{converted_file, tree};
 use kedge_log::{OsFileSystem, check_reserve};
 use kedge_migration::node_api::ProblemView;
@@ -21,7 +22,7 @@ use super::{apache, report_problems, write_migration_file};
 use crate::{
     child,
     host::{files, jvm_options, script},
-    protocol::{Check, JavaNeeds, Job, KRAFT_FILE, MIGRATION_FILE, TaskOutput},
+    protocol::{Check, JavaNeeds, Job, TaskOutput},
 };
 
 const RESERVE_KEY: &str = "kedge.log.dir.reserve.bytes";

@@ -8,6 +8,7 @@ use std::{collections::BTreeMap, path::Path};
 use kedge_admin::kraft_properties;
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::{Properties, kraft::property_line, read_text};
+use kedge_files::names::run::SELF_CONTAINED_FILE;
 use kedge_migration::handover::ClusterFacts;
 use kedge_plan::{
     files::{BROKER_PROVIDER, SECRET_PROVIDER},
@@ -15,10 +16,7 @@ use kedge_plan::{
 };
 
 use super::{check::check_with_kedge, replace};
-use crate::{
-    host::script,
-    protocol::{Job, SELF_CONTAINED_FILE},
-};
+use crate::{host::script, protocol::Job};
 
 const PROVIDERS: &str = "config.providers";
 const OWN_PROVIDERS: [&str; 2] = [BROKER_PROVIDER, SECRET_PROVIDER];

@@ -1,6 +1,7 @@
 //! The files `run-report.json` and `run-report.html`: every step, restart and pause of all runs of a plan, and the canary's figures.
 
 use kedge_client::tool::ToolError;
+use kedge_files::names::run::RUN_REPORT;
 use kedge_metadata_state::history::CanaryTotals;
 use kedge_net::{
     clock::{Clock as _, SystemClock},
@@ -37,7 +38,7 @@ pub(super) fn write(args: &RunArgs, procedure: &Procedure, journal: &[Entry]) ->
         "latency_bounds_ms": bounds,
         "journal": journal.iter().map(with_time).collect::<Vec<Value>>(),
     });
-    let path = args.plan.join("run-report.html");
+    let path = args.plan.join(RUN_REPORT).with_extension("html");
     let page = run_report::html(procedure, journal, KEDGE_VERSION, SystemClock.now_ms());
     let files = [(path.with_extension("json"), format!("{report:#}\n")), (path.clone(), page)];
     write_signed(files, args.sign.as_deref(), &mut std::io::sink())?;

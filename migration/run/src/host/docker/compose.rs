@@ -6,8 +6,6 @@ use serde_json::{Map, Value, json};
 
 use super::spec::{SCRIPT_LABEL, entries, is_of_zookeeper, items, own_binds, text};
 
-pub(super) const FILE_NAME: &str = "compose.override.yaml";
-
 fn label<'a>(container: &'a Value, name: &str) -> Option<&'a str> {
     container["Config"]["Labels"][format!("com.docker.compose.{name}")].as_str()
 }

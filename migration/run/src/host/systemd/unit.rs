@@ -6,10 +6,9 @@ use std::{
     process::Command,
 };
 
-use super::{
-    DROP_IN, STOP_DROP_IN,
-    unit_file::{self, Setting},
-};
+use kedge_files::names::run::{DROP_IN, STOP_DROP_IN};
+
+use super::unit_file::{self, Setting};
 use crate::{
     child,
     host::{HostError, files::read_optional, service::CALL_TIMEOUT},

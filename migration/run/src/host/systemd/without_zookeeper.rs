@@ -10,9 +10,10 @@ use std::{
 };
 
 use kedge_config::host_and_port;
+use kedge_files::names::run::REPLACED_UNIT_SUFFIX;
 
 use super::{
-    ORIGINAL_SUFFIX, Systemd, UNITS,
+    Systemd, UNITS,
     dependencies::{Tie, ties_to_zookeeper},
     unit::Unit,
     unit_file::{REMAINING_COMMANDS, Setting, ZooKeeper},
@@ -27,7 +28,7 @@ const HEADER: &str = "# kedge migrate run has removed what needed ZooKeeper.\n";
 const DEFAULT_PORT: u16 = 2181;
 
 fn original_of(path: &Path) -> PathBuf {
-    PathBuf::from(format!("{}{ORIGINAL_SUFFIX}", path.display()))
+    PathBuf::from(format!("{}{REPLACED_UNIT_SUFFIX}", path.display()))
 }
 
 fn recognize(ties: &[Tie], connect: &str) -> ZooKeeper {

@@ -1,0 +1,69 @@
+//! The files of a migration's plan, and those that `kedge migrate run` stores on the hosts.
+
+use super::PrivateName;
+
+names! { IN_PLAN:
+    PLAN_FILE = "plan.json" in "{}", "The [plan](planning.md#write-the-plan), as `kedge migrate run` reads it.";
+    INVENTORY_FILE = "inventory.properties" in "{}", "The [inventory](run.md#check-the-inventory) of the hosts.";
+    RUNBOOK_FILE = "runbook.md" in "{}", "The plan's steps, for an operator who takes them by hand.";
+    CONTROLLER_FILE_PREFIX = "controller-" in "{}ID.properties", "The properties file of a separate controller.";
+    ADDITIONS_FILE_SUFFIX = "-additions.properties" in "broker-ID{}", "The settings to add to a broker's properties file.";
+    CLIENT_FILE = "controller-client.properties" in "{}", "The file for `--controller-config`.";
+    SECRET_FILE = "controller-secret.properties" in "{}", "The credentials that the plan has generated for the controller listener.";
+    RUN_LOG_FILE = "run.log" in "{}", "The output of every run.";
+    RUN_REPORT = "run-report" in "{}.html`, `{}.json",
+        "The [report of all runs](run.md#progress-and-reports). With `--sign`, each report has a `.sig` file.";
+    QUORUM_REPORT = "report" in "{}.html`, `{}.json", "The [quorum's report](monitoring.md#the-report), up to the finalization.";
+    FINALIZE_BACKUP_PREFIX = "before-finalize-" in "{}TIME.backup", "A backup of the metadata. It contains credentials.";
+    LEFTOVERS_FILE = "leftovers.txt" in "{}", "The files that you can remove [after the clean-up](run.md#the-clean-up).";
+}
+
+names! { ON_HOST:
+    MIGRATION_SCRIPT = "start-migration.sh" in "{}",
+        "The command that the service starts during the migration, with the environment of the original process.";
+    KEDGE_SCRIPT = "start-kedge.sh" in "{}", "The same for Kedge in KRaft mode.";
+    APACHE_4_SCRIPT = "start-apache-4.sh" in "{}", "The same for Apache Kafka 4.";
+    STOPPED_SCRIPT = "start-nothing.sh" in "{}", "The same for a node that has to stay stopped.";
+    SELF_CONTAINED_SCRIPT = "start.sh" in "{}", "The node's last script, from the clean-up.";
+    ORIGINAL_SCRIPT = "start-original.sh" in "{}", "For a broker without a unit: its original command.";
+    PROCESS_FILE = "process.json" in "{}", "For a broker without a unit: its process.";
+    STATE_FILE = "state.json" in "{}",
+        "What the node is meant to run, and whether its restart is complete. The broker with the lowest ID also keeps the journal of \
+         the whole run.";
+    LOCK_FILE = "lock" in "{}", "The lock of a run. `state.json` is written only under it.";
+    LOG_LEVELS_FILE = "log-levels.properties" in "{}", "The former log levels, for Apache Kafka 4.";
+    ORIGINAL_DIR = "original" in "{}/", "In Docker and on Kubernetes: the broker's settings, and copies of the files that they name.";
+    CONTAINER_FILE = "container.json" in "{}", "In Docker: the description of the original container.";
+    COMPOSE_FILE = "compose.override.yaml" in "{}", "In Docker: [the override for Compose](run-docker.md#compose).";
+    LAUNCH_FILE = "launch.json" in "{}", "On Kubernetes: the user and the environment of the original process.";
+    FILES_DIR = "files" in "{}/", "The directory in which the service's user may write.";
+    MIGRATION_FILE = "migration.properties" in "files/{}",
+        "A copy of the original properties file, with the overrides and the plan's settings.";
+    KRAFT_FILE = "kraft.properties" in "files/{}", "Its conversion for KRaft mode.";
+    SELF_CONTAINED_FILE = "server.properties" in "files/{}", "The node's last properties file, from the clean-up.";
+    LOGS_DIR = "logs" in "files/{}/", "Apache Kafka 4's logs, if they have no other place.";
+    OUTPUT_FILE = "output.log" in "files/{}", "The output of a plain process, if it has no other place.";
+    BUNDLE_FILE = "cluster.bundle" in "files/{}", "On the route `offline`: the converted metadata. It contains credentials.";
+    UPGRADE_BACKUP_PREFIX = "before-upgrade-" in "files/{}TIME.backup",
+        "On the first voter: a backup of the metadata. It contains credentials.";
+}
+
+names! { IN_SYSTEMD:
+    DROP_IN = "zz-kedge.conf" in "/etc/systemd/system/UNIT.d/{}",
+        "The drop-in that makes a broker's unit start the script. Its name makes it apply after `override.conf`.";
+    REPLACED_UNIT_SUFFIX = ".before-kedge" in "/etc/systemd/system/NAME{}", "A unit file or drop-in that the clean-up has replaced.";
+    STOP_DROP_IN = "zz-kedge-stop.conf" in "/run/systemd/system/UNIT.d/{}",
+        "During a restart: the drop-in with which the node is stopped.";
+}
+
+/// The heading of each table on the page, the text before it, and its rows.
+pub(super) const SECTIONS: [(&str, &str, &[PrivateName]); 3] = [
+    ("In a plan's directory", "", IN_PLAN),
+    (
+        "On a host of `kedge migrate run`",
+        "Each node has the directory `DIRECTORY/node-ID-CLUSTER/`, where `DIRECTORY` is the `directory` of the \
+         [inventory](run.md#check-the-inventory). Its scripts and properties files can contain the node's passwords.\n\n",
+        ON_HOST,
+    ),
+    ("In systemd's directories", "", IN_SYSTEMD),
+];

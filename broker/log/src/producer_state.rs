@@ -40,11 +40,15 @@
 //!
 //! # What is not guaranteed
 //!
-//! A producer that the log does not know may begin with any sequence, as in Kafka. That is the case after
+//! A producer that the log does not know may begin with any sequence, as in Kafka 3.9. That is the case after
 //! `producer.id.expiration.ms` without a write, so a retry after that time is stored again. It also lets a producer's
 //! second batch overtake a first one that was rejected, which `broker/replica/src/retries` prevents. A snapshot has
 //! only each producer's last batch. A retry of an earlier one after a restart can therefore get
 //! OUT_OF_ORDER_SEQUENCE_NUMBER, but is not stored twice.
+//!
+//! As in Kafka, a snapshot does not have the ended transactions whose markers are not committed yet. After a start from
+//! it, the last stable offset can pass such a transaction early. Consumers still get the right records, because its
+//! outcome is decided, and the transaction index has an abort.
 //!
 //! `producer_state/tests.rs` tests the rules, and `tests/it/manager/truncation.rs` and `recovery.rs` beside it test the
 //! rebuild. The simulator checks that every acknowledged record is read once and in order.

@@ -18,7 +18,7 @@
 //! epoch. A Kedge broker that slips through still knows that its log may be incomplete, and does not lead without a
 //! [comparison](crate::log_comparison).
 //!
-//! A request for the ISR that is stored already succeeds whatever its partition epoch is, so a leader can repeat a
+//! A request for the ISR that is stored already succeeds even with an older partition epoch, so a leader can repeat a
 //! request whose response was lost. `tests/it/isr.rs` tests the rejections.
 
 use std::collections::BTreeSet;

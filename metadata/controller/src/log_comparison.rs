@@ -10,8 +10,10 @@
 //! # Guarantee
 //!
 //! A comparison that ends cleanly chooses a leader that has every committed record, under these conditions: at most one
-//! replica has lost records, the candidate reports [`SenderLog::InDoubt`], the last full ISR is known, and
-//! `min.insync.replicas` is 2 or more. With 1, a committed record may never have had a second copy.
+//! replica has lost records, the candidate reports [`SenderLog::InDoubt`], the last full ISR is known, each report has
+//! an end offset, and no record was committed while the ISR had one member. A `min.insync.replicas` of 2 or more
+//! ensures the last, unless the leader was Apache Kafka before 3.7, which commits records with `acks=1` whatever the
+//! size of the ISR.
 //!
 //! # Why it holds
 //!
@@ -56,6 +58,14 @@
 //! The last full ISR is unknown if the ISR already had one member when Kedge took over from Apache Kafka, or when a
 //! migration or a rollback changed the store. Every replica then has to report, and all count as holders, so B can win
 //! in the history above.
+//!
+//! With `min.insync.replicas=1`, B can win although the last full ISR is known and no replica has lost anything. If B
+//! was the last to leave the ISR, A commits x alone, and B is still a holder. If A then crashes before it has written a
+//! record in its new epoch, its log ranks below B's.
+//!
+//! A follower on Apache Kafka before 2.8, or with an `inter.broker.protocol.version` below 2.7, reports only its last
+//! epoch. That counts as a report, and ranks below any log of the same epoch, so a candidate that has lost records of
+//! that epoch still wins.
 //!
 //! `tests/it/log_comparison/model.rs` explores every short history of three replicas. It finds that loss if the last
 //! full ISR is withheld. The simulator finds the planted bug `LogsAreNotCompared`.

@@ -10,7 +10,8 @@
 //! `FailedWriteStaysPending`.
 //!
 //! A call that arrives during a write, or while markers are being written, waits for a moment. Kafka answers
-//! CONCURRENT_TRANSACTIONS at once, after which the client sleeps for longer than the wait would have taken.
+//! CONCURRENT_TRANSACTIONS at once, after which the Java client sleeps for 20 ms or for `retry.backoff.ms`. The wait is
+//! usually shorter.
 
 use std::collections::{BTreeMap, BTreeSet};
 

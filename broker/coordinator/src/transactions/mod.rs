@@ -52,8 +52,10 @@
 //!
 //! A marker and an EndTxn name a producer and its epoch, but no transaction. One that the network delays beyond the end
 //! of its transaction acts on the next one. Only `transaction.version` 2 prevents that, and Kedge does not offer it.
-//! Verification is skipped if it is turned off, or if the coordinator is Apache Kafka before 3.6. A coordinator whose
-//! metadata lacks an existing topic for more than ten seconds skips its markers.
+//! Verification is skipped if it is turned off, or if the coordinator is Apache Kafka before 3.6. As in Kafka, a
+//! verification succeeds from memory, so a replaced coordinator can admit a late batch of a transaction that its
+//! successor has ended. From ten seconds after it has loaded its log, a coordinator takes a partition that its metadata
+//! lacks for deleted, and skips its marker.
 
 mod calls;
 pub mod core;

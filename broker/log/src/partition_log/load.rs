@@ -19,8 +19,9 @@
 //! Verification can fail for two reasons that look alike. If the bad batch was neither synced nor committed, as far as
 //! the checkpoints know, it is taken for a torn write. The log ends there, and the later segments are removed.
 //! Otherwise it is [damage](crate::damage), and the intact records behind it may be the only copy. They are kept, and
-//! the recovery is [suspended](super::suspended_recovery) until the repair. If nothing intact follows, the log ends
-//! there too, but the bytes are saved first (`save_before_cut`), and the log counts as lost.
+//! the recovery is [suspended](super::suspended_recovery) until the repair. If the damage reaches beyond what the
+//! checkpoints cover, or nothing intact follows, the log ends there too, but the bytes are saved first
+//! (`save_before_cut`), and the log counts as lost.
 //!
 //! Three kinds of marker supply what the batches cannot tell. A [roll marker](super::roll_markers) shows that a sealed
 //! segment has lost whole batches, which would otherwise look like compaction. [Epoch markers](super::epoch_markers)

@@ -2,9 +2,11 @@
 //!
 //! # Guarantee
 //!
-//! A reader, and a start after a crash at any point, find either all the old segments or all the new ones. The files
-//! and their names are those of Kafka's cleaner, so Apache Kafka can finish the swap too. [`crate::cleaner`] shows
-//! them.
+//! A reader finds either all the old segments or all the new ones. A start after a crash at any point finds all the old
+//! ones and no new one, or else all the new ones. In the second case, old segments that begin after the last new batch
+//! can remain, as in Kafka. They have only records that were to be removed, and a later cleaning or repair removes
+//! them. The files and their names are those of Kafka's cleaner, so Apache Kafka can finish the swap too.
+//! [`crate::cleaner`] shows them.
 //!
 //! # What the order protects
 //!

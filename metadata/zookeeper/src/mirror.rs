@@ -220,6 +220,101 @@ impl ZooKeeperMirror {
         }
         result
     }
+
+    /// Sets `has_written` if an attempt has failed after some of its writes were applied.
+    async fn write_difference(
+        &self,
+        claim: &Claim,
+        wanted: MirrorPlan,
+        has_written: &mut bool,
+    ) -> Result<Vec<Outcome>, CommitError> {
+        let mut state = self.state.lock().await;
+        let mut outcomes: Vec<Outcome> = Vec::new();
+        for record in wanted.records.iter().filter(|record| can_hold(record) == Held::No) {
+            outcomes.push(Outcome::NotHeld(Box::new(record.clone())));
+        }
+        for _ in 0..ATTEMPTS_MAX {
+            let before = match state.image.clone() {
+                Some(before) => before,
+                None => {
+                    let zk = self.session(&mut state).await?;
+                    let read = self.read(&mut state, &zk).await;
+                    let read = read.map_err(|error| CommitError::Unavailable(error.to_string()))?;
+                    if !read.foreign_writes.is_empty() {
+                        state.foreign.put_back(read.foreign_writes);
+                        return Ok(written_by_others(outcomes));
+                    }
+                    (*read.image).clone()
+                }
+            };
+            // Computed from the shadow and not from `wanted.records`, so that it also repairs missed and external
+            // writes.
+            let records =
+                diff_holdable(&before, &wanted.image, DiffScope::Shared, &|record| can_hold(record) != Held::No);
+            let mut delta = Delta::new(&before);
+            delta.replay_all(&records).expect("a difference replays");
+            let (mut after, touched) = delta.apply();
+            // The plan depends on the kinds of brokers, which only the quorum's registrations show.
+            after.cluster = wanted.image.cluster.clone();
+            for topic in touched.topics_deleted.values() {
+                let zk = self.session(&mut state).await?;
+                let mut reader = Reader { zk: &zk, watches: None };
+                let walked = reader.walk(&mut state.tree.shadow, &znodes::topic_path(&topic.name)).await;
+                walked.map_err(|error| CommitError::Unavailable(error.to_string()))?;
+            }
+            let input = PlanInput {
+                before: &before,
+                after: &after,
+                touched: &touched,
+                records: &records,
+                shadow: &state.tree.shadow,
+                controller_epoch: claim.zk_controller_epoch,
+                mode: PlanMode::Mirror,
+            };
+            let planned = match plan(input) {
+                Ok(planned) => planned,
+                Err(PlanError::TooLarge { path, bytes }) => {
+                    tracing::warn!(path, bytes, "dual-write failed: the znode would be too large for ZooKeeper");
+                    let record = first_oversized(&before, &records, &state.tree.shadow, claim);
+                    outcomes.extend(record.map(|record| Outcome::NotHeld(Box::new(record.clone()))));
+                    outcomes.push(Outcome::TooLarge);
+                    return Ok(outcomes);
+                }
+                Err(PlanError::Stale { .. }) => {
+                    state.image = None;
+                    continue;
+                }
+            };
+            let State { foreign, tree: Followed { shadow, .. }, .. } = &mut *state;
+            let since = foreign.former_mark().and_then(|mark| (self.log_since)(mark.metadata_offset + 1));
+            foreign.look_at_first_repair(&planned, shadow, &wanted.image, since.as_deref(), now_ms());
+            if foreign.has_found() {
+                return Ok(written_by_others(outcomes));
+            }
+            match self.run(&mut state, claim, planned).await {
+                Ok(()) => {
+                    // The next image shares most of its structure with this one, which makes the next difference cheap.
+                    state.image = Some((*wanted.image).clone());
+                    state.position += 1;
+                    outcomes.push(Outcome::Committed(Position(state.position)));
+                    return Ok(outcomes);
+                }
+                Err((error, applied_any)) => {
+                    state.image = None;
+                    *has_written |= applied_any;
+                    match error {
+                        ExecuteError::Stale(_) => {}
+                        ExecuteError::Fenced => return Err(CommitError::Fenced),
+                        ExecuteError::Unavailable(cause) => return Err(CommitError::Unavailable(cause)),
+                        ExecuteError::Unknown(cause) => {
+                            return Err(CommitError::Unknown { from_unit: 0, cause });
+                        }
+                    }
+                }
+            }
+        }
+        Err(CommitError::Unavailable("the metadata in ZooKeeper changes faster than it can be read".to_owned()))
+    }
 }
 
 fn fences(claim: &Claim) -> [FenceCheck; 2] {
@@ -433,93 +528,12 @@ impl Mirror for ZooKeeperMirror {
     }
 
     async fn apply(&self, claim: &Claim, wanted: MirrorPlan) -> Result<Vec<Outcome>, CommitError> {
-        let mut state = self.state.lock().await;
-        let mut outcomes: Vec<Outcome> = Vec::new();
-        for record in wanted.records.iter().filter(|record| can_hold(record) == Held::No) {
-            outcomes.push(Outcome::NotHeld(Box::new(record.clone())));
-        }
-        for _ in 0..ATTEMPTS_MAX {
-            let before = match state.image.clone() {
-                Some(before) => before,
-                None => {
-                    let zk = self.session(&mut state).await?;
-                    let read = self.read(&mut state, &zk).await;
-                    let read = read.map_err(|error| CommitError::Unavailable(error.to_string()))?;
-                    if !read.foreign_writes.is_empty() {
-                        state.foreign.put_back(read.foreign_writes);
-                        return Ok(written_by_others(outcomes));
-                    }
-                    (*read.image).clone()
-                }
-            };
-            // Computed from the shadow and not from `wanted.records`, so that it also repairs missed and external
-            // writes.
-            let records =
-                diff_holdable(&before, &wanted.image, DiffScope::Shared, &|record| can_hold(record) != Held::No);
-            let mut delta = Delta::new(&before);
-            delta.replay_all(&records).expect("a difference replays");
-            let (mut after, touched) = delta.apply();
-            // The plan depends on the kinds of brokers, which only the quorum's registrations show.
-            after.cluster = wanted.image.cluster.clone();
-            for topic in touched.topics_deleted.values() {
-                let zk = self.session(&mut state).await?;
-                let mut reader = Reader { zk: &zk, watches: None };
-                let walked = reader.walk(&mut state.tree.shadow, &znodes::topic_path(&topic.name)).await;
-                walked.map_err(|error| CommitError::Unavailable(error.to_string()))?;
-            }
-            let input = PlanInput {
-                before: &before,
-                after: &after,
-                touched: &touched,
-                records: &records,
-                shadow: &state.tree.shadow,
-                controller_epoch: claim.zk_controller_epoch,
-                mode: PlanMode::Mirror,
-            };
-            let planned = match plan(input) {
-                Ok(planned) => planned,
-                Err(PlanError::TooLarge { path, bytes }) => {
-                    tracing::warn!(path, bytes, "dual-write failed: the znode would be too large for ZooKeeper");
-                    let record = first_oversized(&before, &records, &state.tree.shadow, claim);
-                    outcomes.extend(record.map(|record| Outcome::NotHeld(Box::new(record.clone()))));
-                    outcomes.push(Outcome::TooLarge);
-                    return Ok(outcomes);
-                }
-                Err(PlanError::Stale { .. }) => {
-                    state.image = None;
-                    continue;
-                }
-            };
-            let State { foreign, tree: Followed { shadow, .. }, .. } = &mut *state;
-            let since = foreign.former_mark().and_then(|mark| (self.log_since)(mark.metadata_offset + 1));
-            foreign.look_at_first_repair(&planned, shadow, &wanted.image, since.as_deref(), now_ms());
-            if foreign.has_found() {
-                return Ok(written_by_others(outcomes));
-            }
-            match self.run(&mut state, claim, planned).await {
-                Ok(()) => {
-                    // The next image shares most of its structure with this one, which makes the next difference cheap.
-                    state.image = Some((*wanted.image).clone());
-                    state.position += 1;
-                    outcomes.push(Outcome::Committed(Position(state.position)));
-                    return Ok(outcomes);
-                }
-                Err((error, applied_any)) => {
-                    state.image = None;
-                    match error {
-                        ExecuteError::Stale(_) => {}
-                        ExecuteError::Fenced => return Err(CommitError::Fenced),
-                        ExecuteError::Unavailable(cause) if !applied_any => {
-                            return Err(CommitError::Unavailable(cause));
-                        }
-                        ExecuteError::Unavailable(cause) | ExecuteError::Unknown(cause) => {
-                            return Err(CommitError::Unknown { from_unit: 0, cause });
-                        }
-                    }
-                }
-            }
-        }
-        Err(CommitError::Unavailable("the metadata in ZooKeeper changes faster than it can be read".to_owned()))
+        let mut has_written = false;
+        // `Unavailable` promises that nothing was applied, on which the driver keeps its idea of what ZooKeeper holds.
+        self.write_difference(claim, wanted, &mut has_written).await.map_err(|error| match error {
+            CommitError::Unavailable(cause) if has_written => CommitError::Unknown { from_unit: 0, cause },
+            error => error,
+        })
     }
 
     async fn set_progress(&self, claim: &mut Claim, progress: Progress) -> Result<(), CommitError> {

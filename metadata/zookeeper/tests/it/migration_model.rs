@@ -545,3 +545,32 @@ async fn offsets_of_consumers_are_kept_where_old_clients_look() {
         assert!(matches!(set, Err(MemberError::Bad(_))), "{set:?}");
     }
 }
+
+/// The first attempt stops half-way at an external write. Then each later request is lost in turn.
+#[tokio::test]
+async fn a_dual_write_that_has_changed_a_znode_does_not_report_that_nothing_was_applied() {
+    let mut unknown_count = 0;
+    for after_requests in 0..12 {
+        let (cluster, _broker, _) = with_controller(true).await;
+        let quorum = open_mirror(&cluster, 3000);
+        let claim = seize(&quorum, 3000, 1).await.expect("seized");
+        let copied = quorum.barrier_and_relist(&claim).await.expect("read under the claim").image;
+        let records = [
+            topic("new", TopicId::from_bytes([9; 16]), kedge_zookeeper::plan::OPS_MAX as i32, &[1, 2]),
+            vec![elect(2)],
+        ]
+        .concat();
+        let plan = mirror_plan(&copied, &records);
+        let state = znodes::state_path("orders", 0);
+        let content = || [&znodes::topic_path("new"), &state].map(|path| data_at(&cluster, path));
+        let before = content();
+        cluster.fail_write(3000, WriteFault::SetBefore { path_prefix: state.clone(), path: state.clone() });
+        cluster.fail_request(3000, after_requests);
+        match quorum.apply(&claim, plan).await {
+            Err(CommitError::Unavailable(cause)) => assert_eq!(content(), before, "{after_requests}: {cause}"),
+            Err(CommitError::Unknown { .. }) => unknown_count += 1,
+            _ => {}
+        }
+    }
+    assert!(unknown_count > 0);
+}

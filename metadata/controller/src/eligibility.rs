@@ -10,16 +10,19 @@
 //! operator could raise the value again. Nothing would show the interval, and a former member could be elected cleanly
 //! without those records.
 //!
-//! [`end_outdated`] sees only the present value, so nothing may raise the value before it has run. The runtime makes it
-//! the first decision after the commit that changed the config, and the first of a new active controller. It handles
-//! all partitions at once, because a request could come between two passes.
+//! [`end_outdated`] sees only the present value, so nothing may raise the value before it has run. The runtime ends a
+//! commit with a request that changes the config ([`changes_minimum`]), and makes `end_outdated` the next decision, as
+//! it is the first of a new active controller. It handles all partitions at once, because a request could come between
+//! two passes.
 //!
 //! In ZooKeeper mode, brokers and tools write configs past the controller. If a value is lowered and raised again
-//! before a controller has read it, that goes unnoticed.
+//! before a controller has read it, that goes unnoticed. So does a leader that drops its last follower in the moment
+//! between the controller's learning that the value was raised from 1 and its own.
 
 use kedge_metadata_state::{
-    Image, Touched,
+    Image, Record, Touched,
     image::{ConfigResource, ConfigResourceType, MIN_INSYNC_REPLICAS, PartitionImage, TopicImage},
+    records::MetadataRecord,
 };
 
 use crate::{Context, Decision, election::partition_unit};
@@ -28,6 +31,11 @@ fn is_outdated(image: &Image, topic: &TopicImage, partition: &PartitionImage) ->
     partition.previous_isr.is_eligible
         && partition.leader != PartitionImage::NO_LEADER
         && !image.commits_nothing_alone(&topic.name, partition.leader)
+}
+
+/// Whether this record sets or removes a `min.insync.replicas`.
+pub fn changes_minimum(record: &Record) -> bool {
+    matches!(record, Record::Metadata(MetadataRecord::Config(config)) if config.name == MIN_INSYNC_REPLICAS)
 }
 
 /// Whether a change of configs may have outdated an eligibility, so that [`end_outdated`] must follow at once.

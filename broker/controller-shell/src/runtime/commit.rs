@@ -69,8 +69,9 @@ impl Runtime {
                 }
             });
             self.config.metrics.processing_time.record(began.elapsed());
+            let ends_batch = units.iter().flat_map(|unit| &unit.records).any(eligibility::changes_minimum);
             decided.push((item, units));
-            if records_count >= COMMIT_RECORDS_MAX / 2 {
+            if ends_batch || records_count >= COMMIT_RECORDS_MAX / 2 {
                 break;
             }
         }

@@ -479,25 +479,30 @@ async fn configure(world: &World, name: &str, value: &str) {
     assert!(altered.expect("decided")[0].result.is_ok());
 }
 
-/// The leader may commit records alone as soon as it sees the lower value, which the former member of the ISR then lacks.
+/// The leader may commit records alone as soon as it sees the lower value, which the former member of the ISR then lacks. The second
+/// request arrives together with the first, or during its commit.
 #[tokio::test(start_paused = true)]
 async fn a_lowered_min_insync_replicas_ends_eligibility_although_the_next_request_raises_it() {
-    let world = world_with(Dialect::ZOOKEEPER, &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 1)).await;
-    let eligible_count = || {
-        let image = world.image();
-        image.topics.partitions().filter(|(_, _, partition)| !partition.eligible_replicas().is_empty()).count()
-    };
-    configure(&world, "min.insync.replicas", "2").await;
-    world.handle.decide_membership(|context, _| brokers::broker_down(context, 2, i64::MAX)).await.expect("decided");
-    assert_eq!(eligible_count(), 2_500);
-
-    world.log.state.lock().stall = Some(Duration::from_millis(200));
-    tokio::join!(configure(&world, "min.insync.replicas", "1"), async {
-        tokio::time::sleep(Duration::from_millis(100)).await;
+    for delay in [None, Some(Duration::from_millis(100))] {
+        let world = world_with(Dialect::ZOOKEEPER, &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 1)).await;
+        let eligible_count = || {
+            let image = world.image();
+            image.topics.partitions().filter(|(_, _, partition)| !partition.eligible_replicas().is_empty()).count()
+        };
         configure(&world, "min.insync.replicas", "2").await;
-    });
-    tokio::time::sleep(Duration::from_secs(1)).await;
-    assert_eq!(eligible_count(), 0);
+        world.handle.decide_membership(|context, _| brokers::broker_down(context, 2, i64::MAX)).await.expect("decided");
+        assert_eq!(eligible_count(), 2_500);
+
+        world.log.state.lock().stall = Some(Duration::from_millis(200));
+        tokio::join!(biased; configure(&world, "min.insync.replicas", "1"), async {
+            if let Some(delay) = delay {
+                tokio::time::sleep(delay).await;
+            }
+            configure(&world, "min.insync.replicas", "2").await;
+        });
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(eligible_count(), 0, "{delay:?}");
+    }
 }
 
 fn batch(records: impl IntoIterator<Item = MetadataRecord>) -> Vec<Record> {

@@ -93,6 +93,10 @@ names! { IN_PARTITION:
     LOSS_MARKER = "kedge-lost-records.deleted" in "{}",
         "An empty file that says that the log has lost committed records, and has not fetched them again yet.",
         NO_CONTENT;
+    LONE_COMMIT_MARKER = "kedge-lone-commit-" in "{}EPOCH-OFFSET.deleted",
+        "An empty file that says that this replica has committed the records below this offset alone, in a leader epoch that has no \
+         batch. The log is compared by that epoch.",
+        NO_CONTENT;
     DAMAGE_MARKER = ".damaged" in "OFFSET{}",
         "An empty file that says that this segment is damaged, and not repaired yet.",
         NO_CONTENT;

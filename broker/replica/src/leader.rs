@@ -491,6 +491,11 @@ impl LeaderState {
         Some(log_ends.fold(log_end_offset, i64::min)).filter(|high_watermark| *high_watermark != UNKNOWN_OFFSET)
     }
 
+    /// Whether raising the high watermark commits only records of earlier epochs, without any of the other replicas.
+    pub(crate) fn commits_inherited_records_alone(&self, log_end_offset: i64) -> bool {
+        log_end_offset == self.leader_epoch_start_offset && self.committed_isr.len() == 1 && !self.followers.is_empty()
+    }
+
     /// Proposes to take a follower into the ISR if it is in sync. True if there is a new proposal.
     ///
     /// Unlike in Kafka, one that repeats its fetch stays out. The high watermark stands still below `min.insync.replicas`, so it would

@@ -431,6 +431,13 @@ impl Partition {
         let (now_ms, lag_max_ms) = (self.context.now_ms(), self.context.lag_max_ms);
         let log_end_offset = self.log().log_end_offset();
         let target = leader.high_watermark(log_end_offset, min_insync_replicas, now_ms, lag_max_ms, &eligible);
+        if leader.commits_inherited_records_alone(log_end_offset)
+            && target > Some(self.log().high_watermark())
+            && let Err(error) = may_hang(|| self.log().record_lone_commit(leader.leader_epoch(), log_end_offset))
+        {
+            // To hold the high watermark back would stop the partition for a risk that also takes a crash before the next append.
+            tracing::warn!(partition = self.name(), %error, "cannot record that this replica commits records alone");
+        }
         target.and_then(|high_watermark| self.log().set_high_watermark(high_watermark)).is_some()
     }
 

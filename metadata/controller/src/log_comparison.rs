@@ -27,6 +27,10 @@
 //! same offset, and A is elected again and commits x with C after B has left the ISR. B then has the latest epoch, and
 //! lacks x. Such a replica therefore counts only if its last epoch is that of the best holder (`candidates`).
 //!
+//! With `min.insync.replicas=1`, A can commit x alone while B is still a holder. A then reports the epoch in which it
+//! did, even if that epoch has no batch (`broker/log/src/partition_log/lone_commit.rs`). So it ranks higher, and a crash
+//! that loses no file loses no committed record.
+//!
 //! The winner becomes the only member of the ISR, in a new leader epoch, because the comparison has proved nothing
 //! about the others. They join again when they have caught up. If the winner's own log may be incomplete, it becomes a
 //! candidate in turn.
@@ -59,16 +63,12 @@
 //! migration or a rollback changed the store. Every replica then has to report, and all count as holders, so B can win
 //! in the history above.
 //!
-//! With `min.insync.replicas=1`, B can win although the last full ISR is known and no replica has lost anything. If B
-//! was the last to leave the ISR, A commits x alone, and B is still a holder. If A then crashes before it has written a
-//! record in its new epoch, its log ranks below B's.
-//!
 //! A follower on Apache Kafka before 2.8, or with an `inter.broker.protocol.version` below 2.7, reports only its last
 //! epoch. That counts as a report, and ranks below any log of the same epoch, so a candidate that has lost records of
 //! that epoch still wins.
 //!
 //! `tests/it/log_comparison/model.rs` explores every short history of three replicas. It finds that loss if the last
-//! full ISR is withheld. The simulator finds the planted bug `LogsAreNotCompared`.
+//! full ISR is withheld, or if a leader forgets that it has committed alone. The simulator finds the planted bug `LogsAreNotCompared`.
 
 use std::collections::BTreeMap;
 

@@ -180,7 +180,7 @@ impl PartitionLog {
         Ok(())
     }
 
-    fn replace_marker(&self, former: Option<String>, name: &str) -> Result<()> {
+    pub(super) fn replace_marker(&self, former: Option<String>, name: &str) -> Result<()> {
         let file_system = self.cache.file_system();
         let path = self.directory.join(name);
         let replaced = match former.map(|former| file_system.rename(&self.directory.join(&former), &path)) {

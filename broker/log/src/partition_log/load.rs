@@ -71,6 +71,7 @@ use parking_lot::{Mutex, RwLock};
 use super::completeness::Completeness;
 use super::epoch_markers::EpochMarker;
 use super::file_markers::{FileMarkers, SegmentRecord};
+use super::lone_commit::LoneCommit;
 use super::roll_markers::RollMarker;
 use super::suspended_recovery::{self, NOT_RECOVERING};
 use super::{Appender, LeaderEpochs, PartitionLog};
@@ -193,6 +194,7 @@ struct Loader {
     recorded_start: Option<i64>,
     segment_records: BTreeMap<i64, SegmentRecord>,
     has_loss_marker: bool,
+    lone_commit: Option<LoneCommit>,
     /// The last segments are gone, or all of them.
     has_lost_end: bool,
     /// The base offset of the segment at which recovery is suspended.
@@ -222,6 +224,7 @@ impl Loader {
             recorded_start: None,
             segment_records: BTreeMap::new(),
             has_loss_marker: false,
+            lone_commit: None,
             has_lost_end: false,
             recovering_from: None,
             lost_transaction_indexes: BTreeSet::new(),
@@ -616,6 +619,7 @@ impl Loader {
             last_flush_ms: AtomicMonotonicTime::new(now_ms),
             completeness: Mutex::new(completeness),
             file_markers: FileMarkers::new(self.open.is_replica, self.recorded_start, self.segment_records),
+            lone_commit: Mutex::new(self.lone_commit),
             recent: Mutex::default(),
             sealed: Mutex::default(),
             scrubbed_at_ms: AtomicI64::new(0),

@@ -10,6 +10,7 @@ mod copy;
 mod epoch_markers;
 mod file_markers;
 mod load;
+mod lone_commit;
 mod maintain;
 mod producers;
 mod read;
@@ -90,6 +91,8 @@ pub struct PartitionLog {
     /// Never held during a file operation.
     completeness: Mutex<Completeness>,
     file_markers: file_markers::FileMarkers,
+    /// Its lock is held while its file changes, and is taken last.
+    lone_commit: Mutex<Option<lone_commit::LoneCommit>>,
     recent: Mutex<recent::RecentAppends>,
     sealed: Mutex<sealed::SealedSummary>,
     scrubbed_at_ms: AtomicI64,

@@ -212,6 +212,7 @@ impl PartitionLog {
         if end_offset < self.log_start_offset() {
             self.record_start(appender, end_offset)?;
         }
+        self.forget_lone_commit_beyond(end_offset)?;
         self.disruptions.fetch_add(1, Ordering::AcqRel);
         self.high_watermark.fetch_min(end_offset, Ordering::AcqRel);
         self.log_end_offset.fetch_min(end_offset, Ordering::AcqRel);

@@ -139,10 +139,11 @@ impl Partition {
         }
     }
 
-    /// The same values as in its fetches, so that all replicas rank the logs alike.
+    /// The same values as in its fetches, so that all replicas rank the logs alike. The exception is an epoch in which
+    /// it has committed records alone. That only matters while it is the last member of the ISR, and so the candidate.
     fn own_log_end(&self) -> BTreeMap<BrokerId, LogEnd> {
         let log = self.log();
-        let end = LogEnd { last_epoch: log.latest_leader_epoch().unwrap_or(-1), end_offset: log.log_end_offset() };
+        let end = LogEnd { last_epoch: log.ranking_leader_epoch().unwrap_or(-1), end_offset: log.log_end_offset() };
         BTreeMap::from([(self.context.broker_id, end)])
     }
 

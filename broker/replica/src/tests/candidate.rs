@@ -15,7 +15,7 @@ use super::{
     *,
 };
 use crate::{
-    ImageCell, Published, SourceStamp,
+    AppendOrigin, ImageCell, Published, SourceStamp,
     api::offset_for_leader_epoch::offsets_for_leader_epochs,
     link::{LogEnd, SenderLog},
 };
@@ -222,4 +222,42 @@ async fn a_leader_without_followers_tells_the_controller_that_it_has_recovered()
             assert_eq!(replica(&broker).proposal().map(|it| it.partition_epoch), tells.then_some(partition_epoch));
         }
     }
+}
+
+/// Broker 2 has led epoch 2 without the record, and would otherwise win the comparison.
+#[tokio::test]
+async fn a_record_that_was_committed_alone_ranks_by_the_epoch_that_committed_it() {
+    let start = |dir, partition| {
+        let config = comparing_config(1, &["min.insync.replicas=1"]);
+        let broker = TestBroker::start_in(dir, &[""], config, kraft(), Arc::new(OsFileSystem));
+        let brokers = [1, 2, 3].map(|broker_id| registered(broker_id, 10 + i64::from(broker_id), 0, false));
+        broker.learn(brokers.into_iter().chain([topic(TOPIC), partition]));
+        broker
+    };
+    let kill_and_elect = |broker: TestBroker, leader_epoch| {
+        let TestBroker { manager, dir, .. } = broker;
+        drop(manager);
+        let broker = start(dir, partition_record(id(0), 1, leader_epoch, &[1], leader_epoch));
+        let own_end = replica(&broker).comparison().unwrap().log_ends[&1];
+        (broker, (own_end.last_epoch, own_end.end_offset))
+    };
+    let broker = start(tempfile::tempdir().unwrap(), partition_record(id(0), 1, 0, &[1, 2], 0));
+    broker.manager.append(id(0), batch(&["x"]), 1, AppendOrigin::Client, Duration::ZERO).await.unwrap();
+    assert_eq!(broker.high_watermark(), 0);
+    broker.learn([partition_record(id(0), 1, 3, &[1], 3)]);
+    assert_eq!(broker.high_watermark(), 1);
+
+    let (broker, own_end) = kill_and_elect(broker, 4);
+    assert_eq!(own_end, (3, 1));
+    let (broker, own_end) = kill_and_elect(broker, 5);
+    assert_eq!(own_end, (3, 1), "it outlasts another restart");
+
+    // After an unclean election, another record takes the same offset.
+    let log = replica(&broker).log();
+    log.truncate_to(0).unwrap();
+    let options =
+        kedge_log::AppendOptions { leader_epoch: 2, origin: kedge_log::AppendOrigin::Client, zstd_allowed: true };
+    log.append_as_leader(&batch(&["y"]), options).unwrap();
+    drop(log);
+    assert_eq!(kill_and_elect(broker, 6).1, (2, 1));
 }

@@ -11,6 +11,7 @@ use super::Loader;
 use crate::error::{LogError, Result};
 use crate::names::FileKind;
 use crate::partition_log::file_markers::{SegmentRecord, parse_start_marker, start_marker_name};
+use crate::partition_log::lone_commit::LoneCommit;
 
 impl Loader {
     /// Takes the markers out of `names`. An older copy that was restored over the log leaves two for one fact. The lower start is safe,
@@ -18,6 +19,7 @@ impl Loader {
     pub(super) fn take_file_markers(&mut self, names: &mut Vec<String>) {
         self.has_loss_marker = names.iter().any(|name| name == LOSS_MARKER);
         self.recorded_start = names.iter().filter_map(|name| parse_start_marker(name)).min();
+        self.lone_commit = names.iter().filter_map(|name| LoneCommit::parse(name)).max();
         let mut ambiguous = Vec::new();
         for record in names.iter().filter_map(|name| SegmentRecord::parse(name)) {
             ambiguous.extend(self.segment_records.insert(record.base_offset, record));
@@ -25,11 +27,11 @@ impl Loader {
         for record in ambiguous {
             self.segment_records.remove(&record.base_offset);
         }
-        let start_name = self.recorded_start.map(start_marker_name);
+        let kept_names = [self.recorded_start.map(start_marker_name), self.lone_commit.map(LoneCommit::file_name)];
         names.retain(|name| {
             let is_record =
                 SegmentRecord::parse(name).is_some_and(|it| self.segment_records.contains_key(&it.base_offset));
-            !is_record && name != LOSS_MARKER && Some(name) != start_name.as_ref()
+            !is_record && name != LOSS_MARKER && !kept_names.iter().flatten().any(|kept| kept == name)
         });
         if let Some(start_offset) = self.recorded_start {
             if self.open.log_start_offset > start_offset {

@@ -1,7 +1,8 @@
 //! Explores every short history of a partition with three replicas, of which one loses the end of its log. The controller's
 //! decisions and the replay of ISR changes are the real ones. A leader that serves must have every committed record.
 //!
-//! The leader can also stop, after which a former member of the ISR stands for election.
+//! The leader can also stop, after which a former member of the ISR stands for election. With `min.insync.replicas=1`, a leader
+//! also commits records alone, and is killed instead of losing any.
 
 use std::collections::BTreeSet;
 
@@ -22,6 +23,8 @@ enum Flaw {
     NoPreviousIsr,
     /// A replica that stands for election calls its log complete whatever has happened to it, and does not compare.
     FalseConfirmation,
+    /// A leader does not remember across a restart in which epoch it has committed records alone.
+    NoLoneCommit,
 }
 
 /// Each record is the leader epoch in which it was written.
@@ -32,6 +35,9 @@ struct Replicas {
     logs: [Log; 3],
     /// An epoch in which the replica led and wrote nothing. Its fetches name that epoch until it truncates or restarts.
     empty_epochs: [Option<i32>; 3],
+    /// The empty epoch and the log end with which the replica last committed records alone. No restart removes it.
+    lone_commits: [Option<(i32, usize)>; 3],
+    may_commit_alone: bool,
     committed: Log,
     is_serving: bool,
     records: usize,
@@ -95,8 +101,14 @@ impl State {
             }));
         }
         let high_watermark = self.partition.isr.iter().map(|member| common(*member)).min().unwrap();
-        if self.partition.isr.len() > 1 && high_watermark > self.replicas.committed.len() {
-            next.push(self.with(|it| it.committed = log[..high_watermark].to_vec()));
+        let is_alone = self.partition.isr.len() == 1;
+        if (!is_alone || self.replicas.may_commit_alone) && high_watermark > self.replicas.committed.len() {
+            next.push(self.with(|it| {
+                it.committed = log[..high_watermark].to_vec();
+                if is_alone && log.last() != Some(&self.partition.leader_epoch) {
+                    it.lone_commits[leader as usize] = Some((self.partition.leader_epoch, log.len()));
+                }
+            }));
         }
         for follower in REPLICAS.into_iter().filter(|replica| *replica != leader) {
             let is_prefix = common(follower) == self.log(follower).len();
@@ -123,7 +135,10 @@ impl State {
                 next.push(self.with(|it| it.elections += 1).elect(member));
             }
         }
-        for victim in REPLICAS.into_iter().filter(|_| !self.replicas.has_lost) {
+        if self.replicas.may_commit_alone && !self.replicas.has_lost {
+            next.push(self.with(|it| it.has_lost = true).elect(leader));
+        }
+        for victim in REPLICAS.into_iter().filter(|_| !self.replicas.has_lost && !self.replicas.may_commit_alone) {
             for kept in 0..self.log(victim).len() {
                 let lost = self.with(|it| {
                     it.logs[victim as usize].truncate(kept);
@@ -159,11 +174,13 @@ impl State {
     }
 
     /// Every set of reports that the leader can get.
-    fn reports(&self) -> Vec<Vec<Report>> {
+    fn reports(&self, flaw: Option<Flaw>) -> Vec<Vec<Report>> {
         let last_epoch = |replica: BrokerId| self.log(replica).last().copied().unwrap_or(-1);
         let report = |replica: BrokerId, epoch: i32| (replica, epoch, self.log(replica).len() as i64);
         let leader = self.partition.leader;
-        let mut sets = vec![vec![report(leader, last_epoch(leader))]];
+        let lone_commit = self.replicas.lone_commits[leader as usize]
+            .filter(|(_, end)| *end == self.log(leader).len() && flaw != Some(Flaw::NoLoneCommit));
+        let mut sets = vec![vec![report(leader, last_epoch(leader).max(lone_commit.map_or(-1, |(epoch, _)| epoch)))]];
         for follower in REPLICAS.into_iter().filter(|replica| *replica != leader) {
             let epochs = [Some(last_epoch(follower)), self.replicas.empty_epochs[follower as usize]];
             for set in sets.clone() {
@@ -182,7 +199,7 @@ impl State {
         }
         // A replica compares only after a restart, which ends the reports of its empty epoch.
         let restarted = self.with(|it| it.empty_epochs[leader as usize] = None);
-        for reports in self.reports() {
+        for reports in self.reports(flaw) {
             case.cluster.set_partition("t", 0, |partition| {
                 *partition = self.partition.clone();
                 if flaw == Some(Flaw::NoPreviousIsr) {
@@ -202,12 +219,13 @@ impl State {
 }
 
 /// Returns the number of states, or one in which the leader lacks a committed record. It ends only if elections do.
-fn explore(flaw: Option<Flaw>) -> Result<usize, Box<State>> {
+fn explore(min_insync_replicas: usize, flaw: Option<Flaw>) -> Result<usize, Box<State>> {
     let mut cluster = Cluster::kraft_with(REPLICAS);
     cluster.create("t", &[&REPLICAS]);
-    let first = State { replicas: Replicas::default(), partition: cluster.partition("t", 0).clone() };
+    let replicas = Replicas { may_commit_alone: min_insync_replicas == 1, ..Replicas::default() };
+    let first = State { replicas, partition: cluster.partition("t", 0).clone() };
     let mut case = Case { cluster, waits: Waits::default() };
-    case.set_minimum("2");
+    case.set_minimum(&min_insync_replicas.to_string());
     let mut seen = BTreeSet::new();
     let mut open = vec![first.serve()];
     while let Some(state) = open.pop() {
@@ -237,23 +255,34 @@ fn explore(flaw: Option<Flaw>) -> Result<usize, Box<State>> {
 
 #[test]
 fn no_history_loses_a_committed_record() {
-    let states = explore(None).unwrap();
+    let states = explore(2, None).unwrap();
     println!("{states} states");
     assert!(states > 10_000, "{states} states");
 }
 
 #[test]
 fn a_leader_that_does_not_compare_loses_one() {
-    explore(Some(Flaw::NoComparison)).unwrap_err();
+    explore(2, Some(Flaw::NoComparison)).unwrap_err();
 }
 
 /// A leader can commit a record of an earlier epoch, while a replica outside the ISR has a record of a later one.
 #[test]
 fn a_comparison_without_the_previous_isr_loses_one() {
-    explore(Some(Flaw::NoPreviousIsr)).unwrap_err();
+    explore(2, Some(Flaw::NoPreviousIsr)).unwrap_err();
 }
 
 #[test]
 fn a_former_member_that_leads_with_a_log_in_doubt_loses_one() {
-    explore(Some(Flaw::FalseConfirmation)).unwrap_err();
+    explore(2, Some(Flaw::FalseConfirmation)).unwrap_err();
+}
+
+#[test]
+fn with_a_minimum_of_one_no_crash_loses_a_committed_record() {
+    let states = explore(1, None).unwrap();
+    assert!(states > 1_000, "{states} states");
+}
+
+#[test]
+fn a_leader_that_forgets_that_it_has_committed_alone_loses_one() {
+    explore(1, Some(Flaw::NoLoneCommit)).unwrap_err();
 }

@@ -6,7 +6,9 @@ use futures_util::future::join_all;
 use kedge_api::{descriptors::Descriptors, memory::MemoryBudgets, services::Broker, settings};
 use kedge_cluster::{lifecycle::BrokerState, metadata_source::SourceFault};
 use kedge_config::{FirstStart, KafkaConfig};
+use kedge_metadata_state::Image;
 use kedge_metadata_store::LeaderAndEpoch;
+use kedge_migration::node_api::MigrationStatus;
 pub use kedge_replica::{forbid_restart, restart_process};
 use tokio::{
     sync::watch,
@@ -271,6 +273,18 @@ impl Node {
     pub fn quorum_leader(&self) -> Option<LeaderAndEpoch> {
         let controller = controller::current(&self.current_controller)?;
         Some(controller.raft.metadata_log().leader_and_epoch())
+    }
+
+    /// The high watermark of the controller role's metadata log, and the committed metadata.
+    pub fn committed_metadata(&self) -> Option<(i64, Arc<Image>)> {
+        let controller = controller::current(&self.current_controller)?;
+        let log = controller.raft.metadata_log();
+        Some((log.high_watermark(), log.image()))
+    }
+
+    /// The migration status, as the controller role reports it.
+    pub fn migration_status(&self) -> Option<MigrationStatus> {
+        Some(controller::current(&self.current_controller)?.answering.status())
     }
 
     /// Completes when the broker's last log directory has failed.

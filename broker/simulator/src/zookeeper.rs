@@ -147,6 +147,7 @@ impl Ensemble {
             second_reader: Some(Arc::new(ModelReader::new(self.cluster.clone()))),
             raft_write_thread: WriteThread::Caller,
             memory_limit_bytes: None,
+            migration_hooks: None,
         }
     }
 

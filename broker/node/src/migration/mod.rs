@@ -53,7 +53,7 @@ use self::{
 };
 use crate::{
     metrics::{CanaryFigures, MigrationView},
-    node::{Common, Environment, description},
+    node::{Common, Environment, MigrationHooks, description},
     quorum::{static_quorum::needs_static_quorum, voters::Voters},
 };
 
@@ -87,15 +87,21 @@ pub(crate) fn start(
     let clock = common.clock.clone();
     let ensembles = Ensembles { nodes: nodes.clone(), log_since: log_since(raft) };
     let (mirror, second_reader) = ensembles.configured();
+    let hooks = common.environment.migration_hooks.clone();
+    let quorum =
+        RaftQuorumPort { handle: handle.clone(), raft: raft.clone(), voters: voters.clone(), hooks: hooks.clone() };
     let ports = Ports {
-        quorum: Arc::new(RaftQuorumPort { handle: handle.clone(), raft: raft.clone(), voters: voters.clone() }),
+        quorum: Arc::new(quorum),
         mirror,
         fleet: nodes.clone(),
         pushes: commits.clone(),
         second_reader,
         undo: Arc::new(ensembles),
         clock: Arc::new(move || clock.now_ms()),
-        crash: Arc::new(crash_points::hit),
+        crash: Arc::new(move |name| match &hooks {
+            Some(hooks) => hooks.pass(name),
+            None => crash_points::hit(name),
+        }),
     };
     let migration = MigrationConfig {
         cluster_id: nodes.cluster_id.clone(),
@@ -149,6 +155,7 @@ struct RaftQuorumPort {
     handle: ControllerHandle,
     raft: RaftNode,
     voters: Voters,
+    hooks: Option<Arc<dyn MigrationHooks>>,
 }
 
 #[async_trait]
@@ -162,6 +169,10 @@ impl QuorumPort for RaftQuorumPort {
     }
 
     async fn commit(&self, kraft_epoch: KRaftEpoch, batches: Vec<Vec<Record>>) -> CommitReply {
+        let batches = match &self.hooks {
+            Some(hooks) => hooks.split(batches),
+            None => batches,
+        };
         self.handle.commit_batches(kraft_epoch.0, batches).await
     }
 

@@ -4,6 +4,7 @@ use std::{net::IpAddr, sync::Arc};
 
 use kedge_controller_shell::random::{BoxedRandom, OsRandom};
 use kedge_log::{FileSystem, OsFileSystem};
+use kedge_metadata_state::Record;
 use kedge_migration::runtime::ports::SecondReader;
 use kedge_net::{
     clock::{SharedClock, SystemClock},
@@ -35,6 +36,16 @@ pub struct Environment {
     pub raft_write_thread: WriteThread,
     /// How much memory the process may use, if that is limited.
     pub memory_limit_bytes: Option<usize>,
+    /// Lets a simulation follow and disturb a controller's migration.
+    pub migration_hooks: Option<Arc<dyn MigrationHooks>>,
+}
+
+/// The places at which a simulation takes part in a controller's migration.
+pub trait MigrationHooks: Send + Sync {
+    /// The migration passes one of [`kedge_migration::runtime::crash_points`].
+    fn pass(&self, crash_point: &'static str);
+    /// Returns the entries in which these are committed. A small copy can be split as a large one would be.
+    fn split(&self, entries: Vec<Vec<Record>>) -> Vec<Vec<Record>>;
 }
 
 impl Environment {
@@ -50,6 +61,7 @@ impl Environment {
             second_reader: None,
             raft_write_thread: WriteThread::Dedicated,
             memory_limit_bytes: kedge_api::memory::limit_of_process(),
+            migration_hooks: None,
         }
     }
 

@@ -22,7 +22,7 @@ use kedge_protocol::Uuid;
 use tokio::{runtime::Handle, sync::watch, time::Instant};
 
 pub use self::{
-    environment::Environment,
+    environment::{Environment, MigrationHooks},
     threads::{Ending, ThreadHandles, Threads},
 };
 use self::{listeners::ListenerBudgets, threads::ControllerThreads};

@@ -1,4 +1,4 @@
-//! What befalls a world: drawn from its seed before it begins. Pure.
+//! The faults of a run of the data path, drawn from its seed before it begins. Pure.
 
 use kedge_controller::Random;
 use kedge_metadata_state::BrokerId;

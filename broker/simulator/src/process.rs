@@ -1,5 +1,5 @@
-//! A process: a runtime of one thread with a clock of its own, which goes on when the world lets it. Dropping it kills every task in it
-//! where it stands, as `kill -9` does.
+//! A simulated process: a single-threaded runtime with a paused clock, which advances only when the simulation lets it run. Dropping it
+//! ends every task at once, as `kill -9` does.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub(crate) struct Process {
     runtime: Runtime,
     /// Its clock when it began, and the world's.
     began: (Instant, Duration),
-    /// It stands still since then.
+    /// When it was paused, if it is.
     hangs_since: Option<Duration>,
 }
 
@@ -67,7 +67,7 @@ impl Process {
         self.hangs_since.get_or_insert(now);
     }
 
-    /// All that was due meanwhile is due at once.
+    /// Every timer that has expired during the pause fires at once.
     pub(crate) fn resume(&mut self, now: Duration) {
         if let Some(since) = self.hangs_since.take() {
             self.runtime.block_on(async { advance(now - since).await });

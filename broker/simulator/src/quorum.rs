@@ -92,7 +92,7 @@ pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64) -> (Pro
 }
 
 impl Agreed {
-    /// Whoever rules does no more.
+    /// Ends the term of the active controller.
     pub(crate) fn depose(&self) {
         if let Some(leader_id) = self.leader.borrow().leader_id {
             self.cluster.inject(leader_id, MemoryFault::ExpireSession);
@@ -126,7 +126,7 @@ impl CommitListener for Own {
         self.agreed.position.store(position.0, Ordering::Relaxed);
         let leader = LeaderAndEpoch { leader_id: Some(self.node_id), leader_epoch: controller_epoch };
         self.agreed.leader.send_replace(leader);
-        self.witness.tell(format_args!("{self:?} rules in {controller_epoch}"));
+        self.witness.tell(format_args!("{self:?} is active in epoch {controller_epoch}"));
     }
     fn committed(&self, before: &Arc<Image>, after: &Arc<Image>, touched: &Touched, position: Position) {
         self.agreed.position.store(position.0, Ordering::Relaxed);
@@ -143,7 +143,7 @@ impl CommitListener for Own {
     fn resigned(&self) {}
 }
 
-/// Nobody fetches the log from here.
+/// The brokers get the metadata through [`Following`], so nobody fetches the metadata log from here.
 #[async_trait]
 impl Quorum for Own {
     fn fetch(&self, _: BrokerId, _: MetadataFetch, _: usize) -> (FetchVerdict, Bytes, FetchState) {

@@ -1,4 +1,4 @@
-//! What all nodes of a world share: its network, its time, its authority, and the directory with everybody's files.
+//! What all nodes of a run share: the network, the clock, the disks, and the directory with their files.
 
 use std::{
     cell::Cell,
@@ -44,7 +44,7 @@ use crate::{
 pub(crate) const CLUSTER_ID: &str = "simulated";
 pub(crate) const PLAINTEXT_PORT: u16 = 9092;
 pub(crate) const CONTROLLER_PORT: u16 = 9093;
-/// 2027-01-15, say.
+/// The wall-clock time at which every run begins, on 2027-01-15.
 pub(crate) const BEGINNING_MS: i64 = 1_800_000_000_000;
 
 /// Where a node is.
@@ -72,7 +72,7 @@ pub(crate) fn new_id() -> Uuid {
     Uuid::from_bytes((u128::from(number) << 64).to_be_bytes())
 }
 
-/// Numbers that another part draws when it likes to.
+/// A generator of its own for one part of a run, whose draws then do not shift those of the other parts.
 pub(crate) fn fork(random: &mut Random) -> Random {
     Random::new(random.next_u64())
 }
@@ -80,10 +80,10 @@ pub(crate) fn fork(random: &mut Random) -> Random {
 pub(crate) struct Site {
     pub(crate) network: MemoryNetwork,
     pub(crate) clock: Arc<ManualClock>,
-    /// Brokers that metadata does not reach.
+    /// The nodes that are cut off from the metadata store: from ZooKeeper, or from the model of the quorum.
     pub(crate) deaf: Watched<BTreeSet<BrokerId>>,
     pub(crate) delays: Arc<Delays>,
-    /// That of all nodes.
+    /// Shared by all nodes.
     pub(crate) page_cache: Arc<PageCache>,
     pub(crate) disks: BTreeMap<BrokerId, Arc<FailingDisk>>,
     /// The disk of the other nodes, which never fails.
@@ -104,7 +104,7 @@ pub(crate) struct Setup {
     pub(crate) random: Random,
 }
 
-/// How long things are on their way.
+/// The latency of the network and of ZooKeeper.
 pub(crate) struct Delays {
     random: Mutex<Random>,
     longest_ms: AtomicU64,
@@ -163,7 +163,7 @@ impl Site {
         self.clock.set(BEGINNING_MS + now.as_millis() as i64);
     }
 
-    /// The configuration of a broker: Kafka's defaults, but for times, which are short here.
+    /// The configuration of a broker: Kafka's defaults, except that timeouts are short.
     pub(crate) fn config(&self, broker_id: BrokerId) -> KafkaConfig {
         let voters = CONTROLLERS.map(|id| format!("{id}@{}", address(id, CONTROLLER_PORT))).join(",");
         let (own, directory) = (address(broker_id, PLAINTEXT_PORT), self.directory.path().join(broker_id.to_string()));

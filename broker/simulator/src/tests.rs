@@ -1,7 +1,8 @@
-//! Random schedules, and bugs that are there on purpose.
+//! Seeded runs of the data path, and the planted bugs that they have to find.
 
 mod cluster;
 mod faults;
+mod scripts;
 
 use std::{collections::BTreeSet, fmt::Debug, io::Write, thread};
 
@@ -16,9 +17,9 @@ const SHORT_SEEDS: u64 = 4;
 /// Seeds of the transaction simulation that have found a bug. They always run.
 const TRANSACTION_REGRESSION_SEEDS: [u64; 2] = [64, 75];
 
-/// What the seeds have to come by; without it, that all of them end well would say little.
+/// Parts of trace lines, each of which some seed must produce. Without them, it would say little that all seeds pass.
 const WAYPOINTS: &[&str] = &[
-    "controller 101 rules",
+    "controller 101 is active",
     "led uncleanly",
     "led by -1",
     "ISR [1]",
@@ -38,9 +39,14 @@ pub(crate) fn seed_count(short: u64, long: u64) -> u64 {
     }
 }
 
+/// Whether a test without seeds takes its long form.
+fn is_long() -> bool {
+    seed_count(0, 1) > 0
+}
+
 #[test]
-fn every_seed_ends_well() {
-    all_end_well(How::default(), 0..seed_count(SHORT_SEEDS, SEEDS), WAYPOINTS);
+fn no_acknowledged_record_is_lost_under_random_faults() {
+    all_seeds_pass(How::default(), 0..seed_count(SHORT_SEEDS, SEEDS), WAYPOINTS);
 }
 
 #[test]
@@ -48,7 +54,7 @@ fn every_transaction_ends_as_its_producer_was_told() {
     let waypoints =
         ["is committed", "is aborted", "is fenced", "dies in a transaction", "meets Some(INVALID_TXN_STATE"];
     let seeds = (0..seed_count(SHORT_SEEDS, SEEDS)).chain(TRANSACTION_REGRESSION_SEEDS);
-    all_end_well(How { has_transactions: true, ..How::default() }, seeds, &waypoints);
+    all_seeds_pass(How { has_transactions: true, ..How::default() }, seeds, &waypoints);
 }
 
 #[test]
@@ -56,14 +62,14 @@ fn pipelined_requests_keep_their_order_and_are_written_once() {
     let waypoints = ["has idempotent-pipelined", "fails behind a failed batch", "truncated", "dropped a duplicate"];
     for has_partitions in [false, true] {
         let how = How { has_pipelining: true, has_partitions, ..How::default() };
-        all_end_well(how, 0..seed_count(4, SEEDS / 2), &waypoints);
+        all_seeds_pass(how, 0..seed_count(4, SEEDS / 2), &waypoints);
     }
 }
 
 #[test]
 fn a_power_loss_of_one_broker_costs_no_acknowledged_record() {
     let waypoints = ["lost unsynced records", "led by -1"];
-    all_end_well(How { has_power_loss: true, ..How::default() }, 0..seed_count(SHORT_SEEDS, 64), &waypoints);
+    all_seeds_pass(How { has_power_loss: true, ..How::default() }, 0..seed_count(SHORT_SEEDS, 64), &waypoints);
 }
 
 #[test]
@@ -73,9 +79,9 @@ fn a_loss_of_one_brokers_data_costs_no_acknowledged_record() {
         let how = How { has_data_loss: true, has_partitions: true, is_on_zookeeper, ..How::default() };
         // In these seeds, the damage follows a clean shutdown and a truncation.
         let regression_seed = if is_on_zookeeper { 69 } else { 105 };
-        all_end_well(how, (0..seed_count(SHORT_SEEDS, SEEDS)).chain([regression_seed]), &waypoints);
+        all_seeds_pass(how, (0..seed_count(SHORT_SEEDS, SEEDS)).chain([regression_seed]), &waypoints);
         let how = How { has_data_loss: true, has_transactions: true, is_on_zookeeper, ..How::default() };
-        all_end_well(how, 0..seed_count(4, SEEDS / 2), &[]);
+        all_seeds_pass(how, 0..seed_count(4, SEEDS / 2), &[]);
     }
 }
 
@@ -83,7 +89,7 @@ fn a_loss_of_one_brokers_data_costs_no_acknowledged_record() {
 fn damage_in_different_places_on_every_broker_is_repaired() {
     for (is_on_zookeeper, has_moves) in [(false, false), (true, false), (false, true)] {
         let how = How { has_damage: true, has_partitions: true, is_on_zookeeper, has_moves, ..How::default() };
-        all_end_well(how, 0..seed_count(4, SEEDS / 2), &["repaired a segment"]);
+        all_seeds_pass(how, 0..seed_count(4, SEEDS / 2), &["repaired a segment"]);
     }
 }
 
@@ -92,7 +98,7 @@ fn a_fault_in_any_file_costs_no_record_and_gives_no_wrong_one() {
     for (is_on_zookeeper, has_transactions) in [(false, false), (true, false), (false, true), (true, true)] {
         let how = How { has_any_file_fault: true, is_on_zookeeper, has_transactions, ..How::default() };
         let first = u64::from(is_on_zookeeper) * 1_000 + u64::from(has_transactions) * 2_000;
-        all_end_well(how, first..first + seed_count(3, SEEDS / 2), &["the fault "]);
+        all_seeds_pass(how, first..first + seed_count(3, SEEDS / 2), &["the fault "]);
     }
 }
 
@@ -119,7 +125,7 @@ fn a_last_replica_that_does_not_sync_before_a_power_loss_is_found() {
     is_found_in(How { has_power_loss: true, ..How::default() }, PlantedBug::LastReplicaDoesNotSync, "orders-", 0);
 }
 
-fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) {
+fn all_seeds_pass(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) {
     let seeds = Mutex::new(seeds.collect::<BTreeSet<_>>());
     let next_seed = || seeds.lock().pop_first();
     let missed = Mutex::new(waypoints.to_vec());
@@ -137,7 +143,7 @@ fn all_end_well(how: How, seeds: impl Iterator<Item = u64>, waypoints: &[&str]) 
         }
     });
     let missed = missed.into_inner();
-    assert!(missed.is_empty(), "no seed came by {missed:?}");
+    assert!(missed.is_empty(), "no seed has reached {missed:?}");
 }
 
 #[test]
@@ -167,7 +173,7 @@ fn the_same_seed_is_the_same_run() {
 }
 
 fn replays(seed: u64, how: How) {
-    is_exact(|| run(seed, How { is_told: true, ..how }).expect("ends well"));
+    is_exact(|| run(seed, How { is_told: true, ..how }).expect("the seed passes"));
 }
 
 /// Compares the traces of two runs. They run at the same time, so that each disturbs whatever the other shares with the test process.

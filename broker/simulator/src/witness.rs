@@ -1,4 +1,4 @@
-//! What a world has seen: the oracle, the first thing that was wrong, and the trace.
+//! What a run has recorded: the state of the oracle, the first problem, and the trace.
 
 use std::{
     fmt::Display,
@@ -106,6 +106,10 @@ impl Witness {
     /// The first problem, if there was one.
     pub(crate) fn verdict(&self) -> Checked {
         self.seen().problem.clone().map_or(Ok(()), Err)
+    }
+
+    pub(crate) fn trace(&self) -> Vec<String> {
+        self.seen().trace.clone()
     }
 
     pub(crate) fn take_trace(&self) -> Vec<String> {

@@ -1,4 +1,4 @@
-//! Brokers, controllers and clients, each kind in processes of its own, in lockstep; what befalls them, and what must be true of them.
+//! A run of the data path: it steps the processes of brokers, controllers and clients in turn, injects faults, and checks the logs.
 
 mod any_file;
 mod cleanup;
@@ -254,7 +254,7 @@ impl World {
         BROKERS.into_iter().for_each(|broker_id| self.tell_deeds(broker_id));
         if self.how.has_file_faults {
             // What a failed operation has left on a disk shows only in a recovery.
-            BROKERS.into_iter().for_each(|broker_id| self.befall(Event::Crash(broker_id)));
+            BROKERS.into_iter().for_each(|broker_id| self.inject(Event::Crash(broker_id)));
             BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
             self.run_until("does not recover", World::is_at_rest)?;
         }
@@ -264,7 +264,7 @@ impl World {
         // Who takes the groups over has to read them all.
         let image = self.image();
         let groups = image.topics.get("__consumer_offsets").expect("groups have committed");
-        self.befall(Event::Crash(groups.partitions[&0].leader));
+        self.inject(Event::Crash(groups.partitions[&0].leader));
         self.check_groups()
     }
 
@@ -288,7 +288,7 @@ impl World {
                 self.step()?;
             }
             self.witness.tell(format_args!("{event:?}"));
-            self.befall(event);
+            self.inject(event);
         }
         while self.now < begins + Duration::from_millis(CHAOS_MS) {
             self.step()?;
@@ -343,14 +343,14 @@ impl World {
 
     // ---- clients --------------------------------------------------------------------------------------------------
 
-    fn client<F>(&mut self, name: &str, work: impl FnOnce(Client, Arc<Witness>) -> F)
+    fn client<F>(&mut self, name: &str, task: impl FnOnce(Client, Arc<Witness>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
         let client = Client::new(name.to_owned(), self.site.network.connector(ip(CLIENTS)), fork(&mut self.random));
         self.witness.begins();
-        let work = work(client, self.witness.clone());
-        self.clients.within(|| drop(tokio::spawn(work)));
+        let task = task(client, self.witness.clone());
+        self.clients.within(|| drop(tokio::spawn(task)));
     }
 
     fn transactional_topics(&self) -> &'static [load::Topic] {
@@ -421,7 +421,7 @@ impl World {
         }
     }
 
-    // ---- what befalls nodes ---------------------------------------------------------------------------------------
+    // ---- faults of nodes ------------------------------------------------------------------------------------------
 
     fn start(&mut self, broker_id: BrokerId) {
         self.restarts.remove(&broker_id);
@@ -433,7 +433,7 @@ impl World {
         self.brokers.insert(broker_id, Node { process, status, logs: BTreeMap::new() });
     }
 
-    fn befall(&mut self, event: Event) {
+    fn inject(&mut self, event: Event) {
         match event {
             Event::Crash(broker_id) => {
                 for place in places(true) {
@@ -573,7 +573,7 @@ impl World {
     }
 
     fn crash_before_loss(&mut self, broker_id: BrokerId) {
-        self.befall(Event::Crash(broker_id));
+        self.inject(Event::Crash(broker_id));
         self.committed.remove(&broker_id);
         if self.how.has_data_loss {
             self.ends_before_loss =

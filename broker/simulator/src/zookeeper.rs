@@ -23,12 +23,7 @@ use kedge_node::{
 };
 use kedge_raft::WriteThread;
 use kedge_rehearsal::ModelReader;
-use kedge_zookeeper::{
-    model_client::ModelCluster,
-    tree::{read_controller, read_image},
-    zk::Op,
-    znodes,
-};
+use kedge_zookeeper::{model_client::ModelCluster, tree::read_image, zk::Op, znodes};
 use parking_lot::Mutex;
 
 use self::{config_bugs::ConfigBugs, session::Connector};
@@ -58,6 +53,9 @@ struct State {
     /// The newest process of each broker.
     processes: BTreeMap<BrokerId, i32>,
     last_heard: BTreeMap<i32, Duration>,
+    /// By the dataVersion of `/controller_epoch` and the quorum's leader epoch in `/migration`.
+    writers: BTreeMap<(Option<i32>, Option<i32>), BTreeSet<BrokerId>>,
+    traced_path: Option<String>,
 }
 
 impl Ensemble {
@@ -65,13 +63,15 @@ impl Ensemble {
         let cluster = ModelCluster::new(true);
         // The controllers are formatted with the same ID.
         let named = [Op::create("/cluster", ""), Op::create(znodes::CLUSTER_ID, znodes::encode_cluster_id(CLUSTER_ID))];
-        cluster.outside_write(&named).expect("the tree is empty");
+        cluster.outside_write(&named).expect("ZooKeeper is empty");
         let state = State {
             random,
             failing: BTreeSet::new(),
             processes_started: 0,
             processes: BTreeMap::new(),
             last_heard: BTreeMap::new(),
+            writers: BTreeMap::new(),
+            traced_path: None,
         };
         Ensemble { cluster, witness, state: Arc::new(Mutex::new(state)) }
     }
@@ -81,10 +81,42 @@ impl Ensemble {
         read_image(&self.cluster.tree().known()).image
     }
 
-    /// Whether a broker holds `/controller`.
-    pub(crate) fn is_broker_controller(&self) -> bool {
-        let controller = read_controller(&self.cluster.tree().known()).expect("Kedge wrote it");
-        controller.controller_id.is_some() && controller.kraft_controller_epoch < 0
+    pub(crate) fn model(&self) -> &ModelCluster {
+        &self.cluster
+    }
+
+    /// The number by which the model knows a node's newest process.
+    pub(crate) fn process_of(&self, node_id: BrokerId) -> i32 {
+        self.state.lock().processes[&node_id]
+    }
+
+    /// Deletes every znode and ends every session.
+    pub(crate) fn lose_data(&self) {
+        let mut state = self.state.lock();
+        (1..=state.processes_started).for_each(|process| self.cluster.expire(process));
+        let mut deletions: Vec<Op> = self.cluster.tree().nodes().map(|(path, _)| Op::delete(path, None)).collect();
+        deletions.reverse();
+        self.cluster.outside_write(&deletions).expect("children come before their parents");
+        state.writers.clear();
+    }
+
+    /// Records that a node has written to the znodes of a topic.
+    fn note_writer(&self, node_id: BrokerId) {
+        let znodes = self.cluster.tree();
+        let controller_epoch = znodes.node(znodes::CONTROLLER_EPOCH).map(|znode| znode.stat.zk_version);
+        let progress = znodes.node(znodes::MIGRATION).and_then(|znode| znodes::decode_migration(&znode.data).ok());
+        let epoch = (controller_epoch, progress.map(|progress| progress.kraft_controller_epoch));
+        self.state.lock().writers.entry(epoch).or_default().insert(node_id);
+    }
+
+    /// Nodes that have written to the znodes of topics under the same pair of fences.
+    pub(crate) fn find_second_writer(&self) -> Option<BTreeSet<BrokerId>> {
+        self.state.lock().writers.values().find(|node_ids| node_ids.len() > 1).cloned()
+    }
+
+    /// From now on, the trace shows who reads this znode.
+    pub(crate) fn trace_reads(&self, path: &str) {
+        self.state.lock().traced_path = Some(path.to_owned());
     }
 
     /// Forces a controller election, as an operator does.

@@ -101,6 +101,11 @@ impl ModelCluster {
         self.lock().tree.clone()
     }
 
+    /// The zxid of the last change.
+    pub fn zxid(&self) -> i64 {
+        self.lock().tree.zxid()
+    }
+
     /// What all sessions together have asked of it so far.
     pub fn n_requests(&self) -> usize {
         self.lock().n_requests

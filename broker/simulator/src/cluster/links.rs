@@ -39,6 +39,17 @@ impl Links {
         }
     }
 
+    /// Makes each of the receivers refuse connections from each of the senders.
+    pub(super) fn refuse(&mut self, senders: &[BrokerId], receivers: &[BrokerId]) {
+        self.witness.tell(format_args!("{receivers:?} refuse connections from {senders:?}"));
+        for &from in senders {
+            for &to in receivers.iter().filter(|to| **to != from) {
+                self.network.refuse(ip(from), ip(to));
+                self.failed.insert((from, to));
+            }
+        }
+    }
+
     pub(super) fn heal(&mut self) {
         self.witness.tell("the network heals");
         for (from, to) in std::mem::take(&mut self.failed) {

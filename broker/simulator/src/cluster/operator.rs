@@ -1,118 +1,137 @@
-//! What an operator does, over the network. Each task repeats its request until it has succeeded.
+//! The operator, who repeats a command over the network until the migration has reached its goal.
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
+use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
 use kedge_migration::{
     decide::Command,
-    node_api::{NodeReply, NodeRequest},
+    node_api::{MigrationStatus, NodeReply, NodeRequest},
     rollback::RollbackCommand,
     state::MigrationState,
 };
-use kedge_net::{connector::SharedConnector, node_api};
-use kedge_protocol::{
-    ErrorCode,
-    messages::{
-        CreateTopicsRequest,
-        create_topics_request::{CreatableReplicaAssignment, CreatableTopic},
-    },
-};
-use tokio::time::sleep;
+use kedge_net::node_api;
+use tokio::sync::oneshot::{self, error::TryRecvError};
 
-use super::VOTERS;
+use super::{Checked, Cluster, Problem, nodes::node_address};
 use crate::{
-    client::{Client, TIMEOUT},
-    plan::BROKERS,
-    site::{CLUSTER_ID, CONTROLLER_PORT, address},
-    witness::Witness,
+    plan::{BROKERS, CLIENTS},
+    site::{CLUSTER_ID, ip},
 };
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The address that an undo names. Every address leads to the one model of ZooKeeper.
+pub(crate) const UNDO_ZOOKEEPER: &str = "other-zookeeper.invalid";
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(10);
+/// The least time between two commands for the same goal.
+const COMMAND_INTERVAL: Duration = Duration::from_millis(400);
 
-/// Creates one topic for each broker to lead. Each has one partition, so that a change of another partition cannot tell a broker
-/// about a topic that it has missed.
-pub(super) async fn create_topics(mut client: Client, witness: Arc<Witness>, prefix: String) {
-    let topic = |leader_index: usize| {
-        let mut broker_ids = BROKERS.to_vec();
-        broker_ids.rotate_left(leader_index);
-        CreatableTopic {
-            name: format!("{prefix}-led-by-{}", broker_ids[0]),
-            num_partitions: -1,
-            replication_factor: -1,
-            assignments: vec![CreatableReplicaAssignment { partition_index: 0, broker_ids }],
-            ..Default::default()
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Goal {
+    Migrate,
+    RollBack,
+    Finalize,
+    Undo,
+    /// The same, but the operator first cancels it once, if there is time for that.
+    UndoAfterCanceling,
+}
+
+impl Goal {
+    /// The state in which the command is given, and the state to which it leads.
+    fn states(self) -> (MigrationState, MigrationState) {
+        match self {
+            Goal::Migrate => (MigrationState::Prepared, MigrationState::Dual),
+            Goal::RollBack => (MigrationState::Dual, MigrationState::Prepared),
+            Goal::Finalize => (MigrationState::Dual, MigrationState::Final),
+            Goal::Undo | Goal::UndoAfterCanceling => (MigrationState::Final, MigrationState::Dual),
         }
-    };
-    let topics = (0..BROKERS.len()).map(topic).collect();
-    let request = CreateTopicsRequest { topics, timeout_ms: TIMEOUT.as_millis() as i32, validate_only: false };
-    let exists = |error_code| matches!(ErrorCode(error_code), ErrorCode::NONE | ErrorCode::TOPIC_ALREADY_EXISTS);
-    loop {
-        let broker_id = client.any_broker();
-        let response = client.ask(broker_id, 5, &request).await;
-        if response.is_ok_and(|response| response.topics.iter().all(|topic| exists(topic.error_code))) {
-            witness.tell(format_args!("the topics of {prefix} are created"));
-            return witness.ends();
+    }
+
+    /// Dead brokers have to be accepted by name.
+    fn command(self, without_brokers: BTreeSet<BrokerId>) -> Command {
+        match self {
+            Goal::Migrate => Command::Start { without_brokers },
+            Goal::RollBack => Command::Rollback(RollbackCommand { without_brokers, ..RollbackCommand::default() }),
+            Goal::Finalize => Command::Finalize,
+            Goal::Undo | Goal::UndoAfterCanceling => Command::Undo { zookeeper_connect: UNDO_ZOOKEEPER.to_owned() },
         }
-        sleep(POLL_INTERVAL).await;
     }
 }
 
-pub(super) async fn migrate(connector: SharedConnector, witness: Arc<Witness>) {
-    let command = Command::Start { without_brokers: BTreeSet::new() };
-    carry_out(&connector, &witness, command, MigrationState::Prepared, MigrationState::Dual).await;
+#[derive(Default)]
+pub(super) struct Operator {
+    pub(super) goal: Option<Goal>,
+    /// When the last command was sent, and its reply.
+    command: Option<(Duration, oneshot::Receiver<NodeReply>)>,
 }
 
-pub(super) async fn roll_back(connector: SharedConnector, witness: Arc<Witness>) {
-    carry_out(
-        &connector,
-        &witness,
-        Command::Rollback(RollbackCommand::default()),
-        MigrationState::Dual,
-        MigrationState::Prepared,
-    )
-    .await;
-}
-
-/// Gives the command whenever the migration is in the state `from`, until it is in the state `to`.
-async fn carry_out(
-    connector: &SharedConnector,
-    witness: &Witness,
-    command: Command,
-    from: MigrationState,
-    to: MigrationState,
-) {
-    let command = NodeRequest::Command { cluster_id: CLUSTER_ID.to_owned(), execute: true, command };
-    let mut last_state = None;
-    loop {
-        if let Some((active, state)) = active_controller(connector).await {
-            if last_state.replace(state.clone()).as_ref() != Some(&state) {
-                witness.tell(format_args!("the migration is in the state {state}"));
-            }
-            if state == to {
-                return witness.ends();
-            }
-            if state == from {
-                let reply = node_api::call::<_, NodeReply>(connector, &active, &command, REQUEST_TIMEOUT).await;
-                if let Ok(NodeReply::Refused { problems }) = reply {
-                    let codes: Vec<_> = problems.iter().map(|problem| &problem.code).collect();
-                    witness.tell(format_args!("the order is refused: {codes:?}"));
-                }
-            }
-        }
-        sleep(POLL_INTERVAL).await;
+/// A rollback that was abandoned leaves the state `blocked`, in which the commands of `dual` are still accepted.
+fn state_without_block(status: &MigrationStatus) -> MigrationState {
+    match (&status.state, status.recorded_phase()) {
+        (MigrationState::Blocked(_), Some(MigrationPhase::Dual)) => MigrationState::Dual,
+        (state, _) => state.clone(),
     }
 }
 
-/// Its address, and the state that it reports.
-async fn active_controller(connector: &SharedConnector) -> Option<(String, MigrationState)> {
-    for voter_id in VOTERS {
-        let voter = address(voter_id, CONTROLLER_PORT).to_string();
-        let reply = node_api::call(connector, &voter, &NodeRequest::Status, REQUEST_TIMEOUT).await;
-        if let Ok(NodeReply::Status(status)) = reply
-            && status.is_active
-        {
-            return Some((voter, status.state));
-        }
+impl Cluster {
+    /// Runs until the operator has reached this goal.
+    pub(super) fn reach(&mut self, goal: Goal, timeout: Duration) -> Checked {
+        self.set_goal(goal);
+        self.run_until(timeout, Cluster::check_goal_reached)
     }
-    None
+
+    pub(super) fn set_goal(&mut self, goal: Goal) {
+        self.witness.tell(format_args!("the operator's goal is {goal:?}"));
+        self.operator = Operator { goal: Some(goal), command: None };
+    }
+
+    pub(super) fn check_goal_reached(&self) -> Checked {
+        self.operator.goal.map_or(Ok(()), |goal| Err(Problem::GoalNotReached(goal)))
+    }
+
+    /// Called whenever there is a new status.
+    pub(super) fn operate(&mut self) {
+        let (Some(goal), Some(status)) = (self.operator.goal, &self.status) else { return };
+        if let Some((sent_at, reply)) = &mut self.operator.command {
+            let is_waiting = reply.try_recv().is_err_and(|error| error == TryRecvError::Empty);
+            if is_waiting || (self.now < *sent_at + COMMAND_INTERVAL && state_without_block(status) == goal.states().0)
+            {
+                return;
+            }
+        }
+        let command = match state_without_block(status) {
+            state if state == goal.states().1 => return self.operator.goal = None,
+            state if state == goal.states().0 => {
+                goal.command(BROKERS.into_iter().filter(|broker_id| !self.brokers.contains_key(broker_id)).collect())
+            }
+            MigrationState::Undoing if goal == Goal::UndoAfterCanceling => {
+                self.operator.goal = Some(Goal::Undo);
+                Command::CancelUndo
+            }
+            _ => return,
+        };
+        let reply = self.request(status.node_id, command_request(command), COMMAND_TIMEOUT);
+        self.operator.command = Some((self.now, reply));
+    }
+
+    /// Begins a request of the node API. The receiver is closed if there is no reply.
+    pub(super) fn request(
+        &self,
+        node_id: BrokerId,
+        request: NodeRequest,
+        timeout: Duration,
+    ) -> oneshot::Receiver<NodeReply> {
+        let connector = self.site.network.connector(ip(CLIENTS));
+        let (sender, receiver) = oneshot::channel();
+        let task = async move {
+            if let Ok(reply) = node_api::call(&connector, &node_address(node_id).to_string(), &request, timeout).await {
+                // The operator may have another goal by now.
+                let _ = sender.send(reply);
+            }
+        };
+        self.clients.within(|| drop(tokio::spawn(task)));
+        receiver
+    }
+}
+
+pub(crate) fn command_request(command: Command) -> NodeRequest {
+    NodeRequest::Command { cluster_id: CLUSTER_ID.to_owned(), execute: true, command }
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use kedge_metadata_state::BrokerId;
+use kedge_migration::state::{DriverState, resumed};
 
 use super::{Checked, Cluster, Problem, SETTLE_TIMEOUT, STEP, VOTERS, links::Links, nodes::Term};
 use crate::plan::BROKERS;
@@ -56,7 +57,7 @@ impl Cluster {
     }
 
     /// The leader in the highest epoch, and that epoch.
-    fn leader(&self) -> Option<(BrokerId, i32)> {
+    pub(super) fn leader(&self) -> Option<(BrokerId, i32)> {
         let leaders = self.controllers.iter().filter_map(|(id, controller)| Some((*id, controller.term?.leader_epoch)));
         leaders.max_by_key(|(_, leader_epoch)| *leader_epoch)
     }
@@ -65,8 +66,7 @@ impl Cluster {
         let leader = self.leader().filter(|(leader_id, _)| has_majority(&self.links, *leader_id));
         let (leader_id, leader_epoch) = leader.ok_or(Problem::NoLeader)?;
         for broker_id in BROKERS {
-            let services = self.brokers[&broker_id].1.services().ok_or(Problem::NotServing(broker_id))?;
-            let broker_epoch = services.image.load().stamp.controller_epoch;
+            let broker_epoch = self.services(broker_id)?.image.load().stamp.controller_epoch;
             if broker_epoch != leader_epoch {
                 return Err(Problem::BrokerMissesLeader { broker_id, broker_epoch, leader_id, leader_epoch });
             }
@@ -75,7 +75,7 @@ impl Cluster {
     }
 
     /// Records who answers as the leader, and whether one does so for too long without a majority.
-    pub(super) fn watch_leaders(&mut self) {
+    pub(super) fn watch_leaders(&mut self) -> Checked {
         for (&leader_id, controller) in &mut self.controllers {
             let before = controller.term.take();
             let Some(leader_epoch) = controller.led_epoch() else {
@@ -85,10 +85,17 @@ impl Cluster {
                 continue;
             };
             let had_majority_at = match before.filter(|before| before.leader_epoch == leader_epoch) {
-                Some(_) if has_majority(&self.links, leader_id) => self.now,
+                // A paused process cannot resign.
+                Some(_) if has_majority(&self.links, leader_id) || controller.process.is_hanging() => self.now,
                 Some(before) => before.had_majority_at,
                 None => {
-                    self.witness.tell(format_args!("controller {leader_id} leads in epoch {leader_epoch}"));
+                    let image = controller.committed_metadata().map(|(_, image)| image);
+                    let state = image.and_then(|image| resumed(&image)).unwrap_or(DriverState::Standby);
+                    self.witness
+                        .tell(format_args!("controller {leader_id} leads in epoch {leader_epoch}, from {state:?}"));
+                    if *self.leaders.entry(leader_epoch).or_insert(leader_id) != leader_id {
+                        return Err(Problem::TwoLeaders(leader_epoch));
+                    }
                     self.now
                 }
             };
@@ -98,5 +105,6 @@ impl Cluster {
                 self.late_resignation.get_or_insert(Problem::LeaderWithoutMajority { leader_id, duration });
             }
         }
+        Ok(())
     }
 }

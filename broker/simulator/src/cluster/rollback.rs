@@ -4,11 +4,8 @@ use std::time::Duration;
 
 use kedge_metadata_state::Authority;
 
-use super::{Checked, Cluster, Problem, SETTLE_TIMEOUT, VOTERS, operator};
-use crate::{
-    plan::{BROKERS, CLIENTS},
-    site::ip,
-};
+use super::{Checked, Cluster, Problem, SETTLE_TIMEOUT, VOTERS, operator::Goal};
+use crate::plan::BROKERS;
 
 /// A little longer than a rollback takes without faults.
 const FAULT_WINDOW: Duration = Duration::from_millis(500);
@@ -20,7 +17,7 @@ const LONGEST_PAUSE_OF_COMMITS: Duration = Duration::from_secs(1);
 
 impl Cluster {
     pub(super) fn roll_back(&mut self, fault: fn(&mut Cluster) -> Checked) -> Checked {
-        self.spawn(operator::roll_back(self.site.network.connector(ip(CLIENTS)), self.witness.clone()));
+        self.set_goal(Goal::RollBack);
         let delay = self.random_duration(FAULT_WINDOW);
         self.run_for(delay)?;
         fault(self)?;
@@ -38,8 +35,8 @@ impl Cluster {
         self.run_for(before_creation)?;
         self.create_topics();
         self.run_for(duration)?;
-        if self.ensemble.is_broker_controller() && self.check_brokers_left_log().is_err() {
-            self.witness.tell("a broker follows the log under a ZooKeeper controller");
+        if self.stores.controller.broker_id().is_some() && self.check_brokers_left_log().is_err() {
+            self.witness.tell("a broker follows the metadata log under a ZooKeeper controller");
         }
         self.links.heal();
         Ok(())
@@ -51,12 +48,7 @@ impl Cluster {
         for _ in 0..self.random.one_of(&[0, 0, 1, 2]) {
             victims.remove(self.random.below(victims.len()));
         }
-        self.witness.tell(format_args!("brokers {victims:?} restart"));
-        for broker_id in victims {
-            self.site.network.close(ip(broker_id));
-            self.brokers.remove(&broker_id);
-            self.brokers.insert(broker_id, self.ensemble.start_broker(broker_id, &self.site, None, self.now));
-        }
+        self.restart(&victims);
         if self.random.one_in(2) {
             // While the quorum cannot commit, the brokers start on a log that the rollback is about to end.
             VOTERS.into_iter().for_each(|voter_id| self.links.separate(&mut self.random, voter_id, &VOTERS));
@@ -68,15 +60,14 @@ impl Cluster {
     }
 
     fn check_rolled_back(&self) -> Checked {
-        self.check_idle(Problem::RollbackHangs)?;
+        self.check_goal_reached()?;
         self.check_brokers_left_log()
     }
 
     fn check_brokers_left_log(&self) -> Checked {
-        for (broker_id, (_, status)) in &self.brokers {
-            let services = status.services().ok_or(Problem::NotServing(*broker_id))?;
-            if services.image.load().stamp.authority != Authority::ZooKeeper {
-                return Err(Problem::RollbackHangs);
+        for broker_id in BROKERS {
+            if self.services(broker_id)?.image.load().stamp.authority != Authority::ZooKeeper {
+                return Err(Problem::GoalNotReached(Goal::RollBack));
             }
         }
         Ok(())

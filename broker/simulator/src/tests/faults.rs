@@ -1,6 +1,6 @@
 //! Runs with partial partitions, failed file operations and ZooKeeper, and the bugs that they have to find.
 
-use super::{SEEDS, all_end_well, replays, search, seed_count};
+use super::{SEEDS, all_seeds_pass, replays, search, seed_count};
 use crate::{planted::SeamBug, world::How};
 
 /// What the oracle says of a record that retention or compaction must not remove.
@@ -26,14 +26,14 @@ fn is_found(how: How, bug: SeamBug, symptom: &str, first_seed: u64) {
 #[test]
 fn partial_partitions_and_refused_connections_cost_no_record() {
     let waypoints = ["Cut(", "Refuse(", "Reset(", "truncated"];
-    all_end_well(How { has_partitions: true, ..How::default() }, 0..seed_count(6, SEEDS / 2), &waypoints);
+    all_seeds_pass(How { has_partitions: true, ..How::default() }, 0..seed_count(6, SEEDS / 2), &waypoints);
 }
 
 #[test]
 fn failed_file_operations_cost_no_record() {
     let waypoints = ["Emfile in Open", "Enospc in", "Eio in", "exits: storage lost", "exits: start failed"];
     // In seed 28, a leader crashes just after a follower has rejoined the ISR.
-    all_end_well(with_file_faults(), (0..seed_count(6, SEEDS / 2)).chain([28]), &waypoints);
+    all_seeds_pass(with_file_faults(), (0..seed_count(6, SEEDS / 2)).chain([28]), &waypoints);
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn disks_that_are_full_or_hang_cost_no_record() {
         How { has_data_loss: true, is_on_zookeeper: true, ..how },
     ];
     for how in kinds {
-        all_end_well(how, 0..seed_count(4, SEEDS / 2), &["FillDisk(", "has a stalled disk"]);
+        all_seeds_pass(how, 0..seed_count(4, SEEDS / 2), &["FillDisk(", "has a stalled disk"]);
     }
 }
 
@@ -74,7 +74,7 @@ fn a_seed_replays_in_zookeeper_mode() {
 fn transactions_survive_partitions_and_file_faults() {
     for is_on_zookeeper in [false, true] {
         let how = How { has_transactions: true, has_partitions: true, is_on_zookeeper, ..with_file_faults() };
-        all_end_well(how, 0..seed_count(2, SEEDS / 4), &["is committed"]);
+        all_seeds_pass(how, 0..seed_count(2, SEEDS / 4), &["is committed"]);
     }
 }
 
@@ -82,15 +82,15 @@ fn transactions_survive_partitions_and_file_faults() {
 #[test]
 fn a_coordinator_that_was_replaced_behind_a_partition_returns_an_old_offset() {
     let how = How { has_transactions: true, has_partitions: true, ..with_file_faults() };
-    all_end_well(how, 43..44, &["is told 0 by the replaced coordinator 2"]);
+    all_seeds_pass(how, 43..44, &["is told 0 by the replaced coordinator 2"]);
     let how = How { has_transactions: true, has_disk_faults: true, ..How::default() };
-    all_end_well(how, 27..28, &["Cut(1, 100)", "is told 4 by the replaced coordinator 1"]);
+    all_seeds_pass(how, 27..28, &["Cut(1, 100)", "is told 4 by the replaced coordinator 1"]);
 }
 
 #[test]
 fn brokers_on_zookeeper_lose_no_record() {
     let waypoints = ["expire", "RequestLost", "ResponseLost", "Throttled", "exits: stopped"];
-    all_end_well(on_zookeeper(), 0..seed_count(6, SEEDS / 2), &waypoints);
+    all_seeds_pass(on_zookeeper(), 0..seed_count(6, SEEDS / 2), &waypoints);
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn no_record_is_removed_against_the_configs_of_its_topic() {
     let waypoints = ["has Expired records", "has Compacted records", "is deleted", "is to move", "Lost in"];
     // In this seed the controller lost a topic that it had created while its store was loading the metadata again.
     let regression_seed = 44;
-    all_end_well(how, (0..seed_count(6, SEEDS / 2)).chain([regression_seed]), &waypoints);
+    all_seeds_pass(how, (0..seed_count(6, SEEDS / 2)).chain([regression_seed]), &waypoints);
 }
 
 #[test]

@@ -31,7 +31,7 @@ impl World {
             self.stop(victim, true)?;
         }
         let earlier = copy_of(&directory);
-        self.befall(crate::plan::Event::Start(victim));
+        self.inject(crate::plan::Event::Start(victim));
         self.run_for(SETTLE_MS)?;
         if is_last {
             self.come_to_rest()?;

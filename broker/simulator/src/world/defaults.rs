@@ -154,7 +154,7 @@ fn two_former_members_that_have_crashed_compare_their_logs() {
     in_both_modes(2, |world, Cast { leader, second, third }| {
         // The leader drops both at once.
         for follower in [second, third] {
-            world.befall(Event::FillDisk(follower, 0));
+            world.inject(Event::FillDisk(follower, 0));
         }
         world.client("producer", |mut client, witness| async move {
             let mut batch = BatchBuilder::new(0);
@@ -307,7 +307,7 @@ fn old_records_that_are_not_checked_reach_a_consumer() {
 #[test]
 fn a_leader_with_a_full_disk_gives_way_only_to_a_replica_with_room() {
     in_both_modes(1, |world, Cast { leader, second, third }| {
-        [leader, second].into_iter().for_each(|broker_id| world.befall(Event::FillDisk(broker_id, 15)));
+        [leader, second].into_iter().for_each(|broker_id| world.inject(Event::FillDisk(broker_id, 15)));
         world.write(20..25)?;
         assert_eq!(world.partition().leader, third);
         world.read_back(25)

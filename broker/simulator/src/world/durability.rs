@@ -150,20 +150,20 @@ impl World {
 
         let leader = self.image().topics.get(PLACE.topic).expect("it was created").partitions[&0].leader;
         let followers = BROKERS.into_iter().filter(|broker_id| *broker_id != leader);
-        followers.clone().for_each(|follower| self.befall(Event::Cut(leader, follower)));
+        followers.clone().for_each(|follower| self.inject(Event::Cut(leader, follower)));
         self.run_for(isolated_ms)?;
         assert_eq!(self.isr_size(), if isolated_ms == ALONE { 1 } else { BROKERS.len() });
         let failed_at = self.now;
         self.witness.calm_down();
         match fault {
-            LeaderCrashes => self.befall(Event::Crash(leader)),
-            LeaderLosesPower => self.befall(Event::PowerLoss(leader)),
-            AllCrash => BROKERS.into_iter().for_each(|broker_id| self.befall(Event::Crash(broker_id))),
-            AllLosePower => BROKERS.into_iter().for_each(|broker_id| self.befall(Event::PowerLoss(broker_id))),
+            LeaderCrashes => self.inject(Event::Crash(leader)),
+            LeaderLosesPower => self.inject(Event::PowerLoss(leader)),
+            AllCrash => BROKERS.into_iter().for_each(|broker_id| self.inject(Event::Crash(broker_id))),
+            AllLosePower => BROKERS.into_iter().for_each(|broker_id| self.inject(Event::PowerLoss(broker_id))),
         }
         self.run_for(DOWNTIME_MS)?;
-        followers.for_each(|follower| self.befall(Event::Mend(leader, follower)));
-        BROKERS.into_iter().for_each(|broker_id| self.befall(Event::Start(broker_id)));
+        followers.for_each(|follower| self.inject(Event::Mend(leader, follower)));
+        BROKERS.into_iter().for_each(|broker_id| self.inject(Event::Start(broker_id)));
         self.run_until("does not recover", World::is_replicated)?;
 
         let replicas = BROKERS.map(|broker_id| {

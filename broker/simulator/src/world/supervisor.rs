@@ -26,7 +26,7 @@ impl World {
             if let Some(exit) = self.exit_of(broker_id) {
                 self.check_exit(broker_id, &exit)?;
                 self.witness.tell(format_args!("broker {broker_id} exits: {}", exit.name()));
-                self.befall(Event::Crash(broker_id));
+                self.inject(Event::Crash(broker_id));
                 self.restarts.insert(broker_id, self.now + RESTART_DELAY);
             }
         }
@@ -36,7 +36,7 @@ impl World {
     /// Stops a broker, cleanly or by a crash, and leaves it down.
     pub(super) fn stop(&mut self, broker_id: BrokerId, is_clean: bool) -> Checked {
         self.witness.tell(format_args!("broker {broker_id} is stopped; is_clean={is_clean}"));
-        self.befall(if is_clean { Event::Restart(broker_id) } else { Event::Crash(broker_id) });
+        self.inject(if is_clean { Event::Restart(broker_id) } else { Event::Crash(broker_id) });
         let deadline = self.now + super::TIMEOUT;
         while self.brokers.contains_key(&broker_id) {
             self.step()?;

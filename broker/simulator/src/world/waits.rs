@@ -45,7 +45,7 @@ fn in_both_modes(case: fn(&mut World, Outage) -> Checked) {
 fn replicas_that_return_after_a_long_outage_keep_every_record() {
     in_both_modes(|world, Outage { records, .. }| {
         world.run_for(OUTAGE_MS)?;
-        BROKERS.into_iter().for_each(|broker_id| world.befall(Event::Start(broker_id)));
+        BROKERS.into_iter().for_each(|broker_id| world.inject(Event::Start(broker_id)));
         world.run_until("does not recover", World::is_replicated)?;
         for broker_id in BROKERS {
             let kept = load::values(&read_all(&world.log(broker_id, PLACE).expect("all brokers are up"))?);
@@ -92,10 +92,10 @@ impl World {
         let candidate = self.image().topics.get(PLACE.topic).expect("it was created").partitions[&0].leader;
         for follower in BROKERS.into_iter().filter(|broker_id| *broker_id != candidate) {
             let isr_size = self.isr_size();
-            self.befall(Event::Crash(follower));
+            self.inject(Event::Crash(follower));
             self.run_until("the ISR does not shrink", |world| world.isr_size() < isr_size)?;
         }
-        self.befall(Event::LoseDisk(candidate));
+        self.inject(Event::LoseDisk(candidate));
         self.start(candidate);
         self.run_until("the partition does not wait", |world| {
             world.awaited_by(candidate).is_some_and(|awaited| awaited.iter().any(|brokers| !brokers.is_empty()))

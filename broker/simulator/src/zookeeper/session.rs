@@ -8,7 +8,8 @@ use kedge_metadata_state::BrokerId;
 use kedge_zookeeper::{
     follow::{Changes, Follow},
     model_client::ModelConnector,
-    zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
+    zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
+    znodes,
 };
 use tokio::{
     sync::{Mutex, mpsc},
@@ -21,7 +22,7 @@ use crate::{site::Site, watched::Watched};
 /// The shortest time without a connection.
 const RECONNECT_TIME: Duration = Duration::from_millis(30);
 
-/// One process's way to the ensemble.
+/// Opens the sessions of one process.
 #[derive(Clone)]
 pub(super) struct Connector {
     pub(super) broker_id: BrokerId,
@@ -171,7 +172,7 @@ impl Session {
         let failure = if is_lost { Some(Failure::RequestLost) } else { self.connector.draw_failure() };
         let Some(failure) = failure else { return request.await };
         let Connector { broker_id, ensemble, .. } = &self.connector;
-        ensemble.witness.tell(format_args!("broker {broker_id}: {failure:?} in {operation} of {path}"));
+        ensemble.witness.tell(format_args!("node {broker_id}: {failure:?} in {operation} of {path}"));
         match failure {
             Failure::Throttled => return Err(ZkError::NotConnected.into()),
             Failure::Refused => return Err(ZkError::Refused("not authorized".to_owned()).into()),
@@ -219,6 +220,12 @@ impl Zk for Session {
 
     async fn read_many(&self, reads: &[Read]) -> Result<Vec<Option<ReadResult>>, ZkError> {
         let answer = self.exchange("read", reads.first().map_or("", path_of), self.model.read_many(reads)).await;
+        let Connector { broker_id, ensemble, .. } = &self.connector;
+        if let Some(path) = &ensemble.state.lock().traced_path
+            && reads.iter().any(|read| path_of(read) == path)
+        {
+            ensemble.witness.tell(format_args!("node {broker_id} reads {path}"));
+        }
         let hides = |read, has_failed| self.connector.bugs.hides(path_of(read), has_failed);
         match answer {
             Ok(found) => {
@@ -233,7 +240,16 @@ impl Zk for Session {
 
     async fn multi(&self, ops: Vec<Op>) -> Result<Vec<OpResult>, MultiError> {
         let path = ops.last().map_or("", Op::path).to_owned();
-        self.exchange("write", &path, self.model.multi(ops)).await
+        let is_of_topic = |op: &Op| op.path().strip_prefix(znodes::TOPICS).is_some_and(|rest| !rest.is_empty());
+        let writes_topic = ops.iter().any(|op| !matches!(op, Op::Check { .. }) && is_of_topic(op));
+        let write = async {
+            let results = self.model.multi(ops).await?;
+            if writes_topic {
+                self.connector.ensemble.note_writer(self.connector.broker_id);
+            }
+            Ok(results)
+        };
+        self.exchange("write", &path, write).await
     }
 
     async fn create(&self, path: &str, data: &[u8], kind: CreateKind) -> Result<(String, Stat), ZkError> {

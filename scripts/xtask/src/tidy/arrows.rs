@@ -220,6 +220,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             CLUSTER,
             NODE,
             ZOOKEEPER,
+            FILES,
+            SIMULATOR,
         ],
     ),
     (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, HARNESS]),

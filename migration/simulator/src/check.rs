@@ -7,20 +7,6 @@ use kedge_metadata_state::{
 };
 use kedge_migration::reconcile::repair;
 
-/// In each of these one process writes, and no other.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Epoch {
-    /// A leader epoch of the quorum's log.
-    Quorum(i32),
-    /// The tree, as its two fences tell it.
-    Tree {
-        /// `/controller_epoch`.
-        controller_epoch: i32,
-        /// The quorum's leader epoch in `/migration`; -1 without one.
-        kraft_epoch: i32,
-    },
-}
-
 /// What `now` has lost of `before`: the ruling image before and after a step in which nobody was allowed to change
 /// anything. Leader epochs and producer ids may rise, never fall.
 pub fn lost(before: &Image, now: &Image) -> Option<String> {

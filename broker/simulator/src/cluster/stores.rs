@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use kedge_metadata_state::{BrokerId, Dialect, Image, TopicId, TopicIdPartition, image::ZkMigrationState};
 use kedge_metadata_store::{ControllerZnode, membership::is_log_authoritative};
 use kedge_migration::state::MigrationState;
-use kedge_simulator::check as invariants;
+use kedge_model_check::invariants;
 use kedge_zookeeper::{
     tree::{Tree, read_controller, read_image},
     znodes,

@@ -49,7 +49,7 @@ const API: &str = "kedge-api";
 const RECOVERY: &str = "kedge-recovery";
 const NODE: &str = "kedge-node";
 pub(crate) const TEST_FEATURES: &str = "kedge-test-features";
-const SIMULATOR: &str = "kedge-simulator";
+const MODEL_CHECK: &str = "kedge-model-check";
 const COMPAT_TESTS: &str = "kedge-compat-tests";
 const HARNESS: &str = "kedge-harness";
 const REAL_PARTS: &str = "kedge-real-parts";
@@ -117,7 +117,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[SECURITY, NET, STATE, STORE, CONTROLLER, SHELL, MIGRATION, INSPECT, REPORT, ZOOKEEPER, TREE_READER, RAFT],
     ),
     (REPORT, &[STATE, MIGRATION]),
-    (SIMULATOR, &[CONTROLLER, MIGRATION, STORE, STATE, ZOOKEEPER]),
+    (MODEL_CHECK, &[CONTROLLER, MIGRATION, STORE, STATE, ZOOKEEPER]),
     (CLOCK, &[PROTOCOL]),
     (CONFIG_SCHEMA, &[STATE, PROTOCOL]),
     (LOGGING, &[STATE, NET, CLOCK]),
@@ -221,7 +221,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             NODE,
             ZOOKEEPER,
             FILES,
-            SIMULATOR,
+            MODEL_CHECK,
         ],
     ),
     (COMPAT_TESTS, &[AUTHORIZER, STATE, PROTOCOL, SECURITY, CONFIG, NET, HARNESS]),

@@ -19,7 +19,9 @@
 mod bounds;
 mod broker;
 mod controller;
+mod findings;
 mod intern;
+pub mod invariants;
 mod metadata;
 mod properties;
 mod quorum;
@@ -30,7 +32,8 @@ mod trace;
 mod zookeeper;
 
 use kedge_metadata_state::{Dialect, Image};
-use kedge_metadata_store::planted::{PlantedBug, with_bug};
+pub use kedge_metadata_store::planted::PlantedBug;
+use kedge_metadata_store::planted::with_bug;
 
 pub use bounds::Bounds;
 pub use properties::{Goal, Violation};

@@ -17,7 +17,7 @@ use super::{
     state::{State, Used},
     zookeeper::{Call, Holder, ZooKeeper},
 };
-use crate::check::is_in_sync_with_others;
+use crate::invariants::is_in_sync_with_others;
 
 /// An operator's command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

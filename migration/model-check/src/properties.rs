@@ -15,7 +15,7 @@ use super::{
     step::{BrokerStep, OperatorStep, Step},
     zookeeper::Holder,
 };
-use crate::check::{self, is_in_sync_with_others};
+use crate::invariants::{self, is_in_sync_with_others};
 
 /// A property that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -173,7 +173,7 @@ impl Model {
         let (old, new) = (before.authoritative_image(), after.authoritative_image());
         if old != new
             && !is_decision(step)
-            && let Some(what) = self.properties.losses.get((old.clone(), new.clone()), || check::lost(old, new))
+            && let Some(what) = self.properties.losses.get((old.clone(), new.clone()), || invariants::lost(old, new))
         {
             return Err(Violation::ChangeLost(what));
         }
@@ -182,7 +182,7 @@ impl Model {
         let (tree, log) = (&after.zookeeper.image, &after.log.image);
         if (finalizes || is_mirrored)
             && let Some(what) =
-                self.properties.disagreements.get((tree.clone(), log.clone()), || check::disagreement(tree, log))
+                self.properties.disagreements.get((tree.clone(), log.clone()), || invariants::disagreement(tree, log))
         {
             return Err(Violation::MirrorDiffers(what));
         }

@@ -3,10 +3,7 @@
 use std::collections::BTreeSet;
 
 use kedge_migration::state::{DriverState, MOVES};
-use kedge_simulator::{
-    PlantedBug,
-    model_check::{Bounds, Failure, Goal, Violation, check},
-};
+use kedge_model_check::{Bounds, Failure, Goal, PlantedBug, Violation, check};
 
 #[test]
 fn no_interleaving_within_the_bounds_violates_a_property() {

@@ -7,41 +7,41 @@ use super::*;
 /// The controller epoch before the migration.
 const SEEN_BY_BROKERS: i32 = 7;
 
-fn restore_backup(world: &mut World) {
-    world.zk_controller_epoch = 1;
-    world.findings.highest_stamp = 1;
-    world.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
-    world.migration = MigrationZnode::Absent;
+fn restore_backup(fixture: &mut Fixture) {
+    fixture.zk_controller_epoch = 1;
+    fixture.findings.highest_stamp = 1;
+    fixture.controller = ControllerZnode { controller_id: Some(2), kraft_controller_epoch: -1 };
+    fixture.migration = MigrationZnode::Absent;
 }
 
 #[test]
 fn the_successor_gets_a_higher_epoch_than_brokers_have_seen() {
     for (is_upgraded, fails_over) in [(false, false), (false, true), (true, false)] {
-        let mut world = World::dual();
+        let mut fixture = Fixture::dual();
         if is_upgraded {
-            world.raft.sidecar.migration.as_mut().unwrap().highest_zk_controller_epoch = None;
-            world.fail_over();
+            fixture.raft.sidecar.migration.as_mut().unwrap().highest_zk_controller_epoch = None;
+            fixture.fail_over();
         }
-        restore_backup(&mut world);
-        world.fail_over();
-        world.command_until(rollback(), DriverState::Transferring);
+        restore_backup(&mut fixture);
+        fixture.fail_over();
+        fixture.command_until(rollback(), DriverState::Transferring);
         if fails_over {
-            world.elect();
+            fixture.elect();
         }
-        world.run();
-        assert_eq!(world.driver.state(), DriverState::Prepared);
-        assert!(world.zk_controller_epoch > SEEN_BY_BROKERS, "{}", world.transcript);
+        fixture.run();
+        assert_eq!(fixture.driver.state(), DriverState::Prepared);
+        assert!(fixture.zk_controller_epoch > SEEN_BY_BROKERS, "{}", fixture.transcript);
     }
 }
 
 #[test]
 fn a_controller_elected_with_an_outdated_epoch_does_not_end_the_rollback() {
-    let mut world = World::dual();
-    world.command_until(rollback(), DriverState::Transferring);
-    restore_backup(&mut world);
-    world.run();
-    assert_eq!(world.word(), "blocked(KM612)");
-    world.zk_controller_epoch = 9;
-    world.run_after(Event::Tick);
-    assert_eq!(world.driver.status().word, MigrationState::Prepared);
+    let mut fixture = Fixture::dual();
+    fixture.command_until(rollback(), DriverState::Transferring);
+    restore_backup(&mut fixture);
+    fixture.run();
+    assert_eq!(fixture.word(), "blocked(KM612)");
+    fixture.zk_controller_epoch = 9;
+    fixture.run_after(Event::Tick);
+    assert_eq!(fixture.driver.status().word, MigrationState::Prepared);
 }

@@ -1,4 +1,9 @@
-//! One quorum, one tree, one driver at a time, in memory.
+//! The fixture of the driver's unit tests: one driver, and a reply to each [`Work`] that it asks for.
+//!
+//! This is not a model of a cluster, and finds nothing by itself. It has no brokers, no concurrency and no faults but those that a test
+//! sets. A test writes the situation that it needs into the public fields, including ones that no cluster reaches unaided, such as
+//! a ZooKeeper from a backup. It then asserts the driver's exact actions, answers and private state. `migration/model-check` and
+//! `broker/simulator` check the behaviour of whole clusters.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,25 +28,26 @@ const BROKERS: std::ops::RangeInclusive<BrokerId> = 1..=3;
 /// Every broker misses the deletion of `/controller`.
 pub(super) const NOBODY: BrokerId = -1;
 
-/// One quorum, one tree, one driver at a time.
-pub(super) struct World {
+/// The driver, with the contents of the metadata log and of ZooKeeper.
+pub(super) struct Fixture {
     pub(super) driver: Driver,
     pub(super) now: MonotonicTime,
     pub(super) raft: Image,
     pub(super) log_end: i64,
     pub(super) transaction: TransactionBuffer,
     pub(super) epochs: Vec<(i32, i64)>,
-    pub(super) tree: Image,
+    pub(super) zookeeper: Image,
     pub(super) cluster_id: ClusterIdZnode,
     pub(super) controller: ControllerZnode,
     pub(super) zk_controller_epoch: i32,
     pub(super) migration: MigrationZnode,
     pub(super) findings: Findings,
-    pub(super) works: VecDeque<(Ticket, Work)>,
+    /// What the driver has asked for, and has no reply to yet.
+    pub(super) queue: VecDeque<(Ticket, Work)>,
     pub(super) answers: Vec<String>,
     pub(super) transcript: String,
-    pub(super) works_done: usize,
-    /// The process dies at this work: before it, or after it and before its reply.
+    pub(super) actions_done: usize,
+    /// The process dies at the action with this number: before it if the flag is set, or else between it and its reply.
     pub(super) crash_at: Option<(usize, bool)>,
     pub(super) verdict: Verdict,
     pub(super) zookeeper_is_down: bool,
@@ -62,8 +68,8 @@ fn holds_everything(_: &Record) -> bool {
     true
 }
 
-impl World {
-    pub(super) fn new() -> World {
+impl Fixture {
+    pub(super) fn new() -> Fixture {
         let broker = BrokerFindings {
             has_ephemeral: true,
             is_kedge_of_this_version: Some(true),
@@ -86,24 +92,24 @@ impl World {
             }),
             ..Default::default()
         };
-        let tree = [topic("a", 1), partition(1, 0, 3, 5), config("a", "10")];
-        let mut world = World {
+        let records = [topic("a", 1), partition(1, 0, 3, 5), config("a", "10")];
+        let mut fixture = Fixture {
             driver: Driver::new(Settings::new(100, holds_everything)),
             now: MonotonicTime::from_ms(0),
             raft: Image::empty(Dialect::kraft(MetadataVersion::LATEST)),
             log_end: 0,
             transaction: TransactionBuffer::new(0),
             epochs: Vec::new(),
-            tree: image(Dialect::ZOOKEEPER, &tree),
+            zookeeper: image(Dialect::ZOOKEEPER, &records),
             cluster_id: ClusterIdZnode::Own,
             controller: ControllerZnode { controller_id: Some(1), kraft_controller_epoch: -1 },
             zk_controller_epoch: 7,
             migration: MigrationZnode::Absent,
             findings,
-            works: VecDeque::new(),
+            queue: VecDeque::new(),
             answers: Vec::new(),
             transcript: String::new(),
-            works_done: 0,
+            actions_done: 0,
             crash_at: None,
             verdict: Verdict::Equal,
             zookeeper_is_down: false,
@@ -115,31 +121,31 @@ impl World {
             up_to_date_brokers: BROKERS.collect(),
             election_winners: VecDeque::new(),
         };
-        world.append(vec![zk_migration_state(ZkMigrationState::PreMigration)]);
-        world
+        fixture.append(vec![zk_migration_state(ZkMigrationState::PreMigration)]);
+        fixture
     }
 
-    /// A world in `prepared`.
-    pub(super) fn elected() -> World {
-        let mut world = World::new();
-        world.elect();
-        world
+    /// A fixture in `prepared`.
+    pub(super) fn elected() -> Fixture {
+        let mut fixture = Fixture::new();
+        fixture.elect();
+        fixture
     }
 
-    /// A world in `dual`, without answers and transcript.
-    pub(super) fn dual() -> World {
-        let mut world = World::elected();
-        world.start();
-        world.answers.clear();
-        world.transcript.clear();
-        world
+    /// A fixture in `dual`, without answers and transcript.
+    pub(super) fn dual() -> Fixture {
+        let mut fixture = Fixture::elected();
+        fixture.start();
+        fixture.answers.clear();
+        fixture.transcript.clear();
+        fixture
     }
 
     /// A new process is elected; what the last one had begun is gone.
     pub(super) fn elect(&mut self) {
         let kraft_epoch = self.epochs.len() as i32 + 1;
         self.epochs.push((kraft_epoch, self.log_end));
-        self.works.clear();
+        self.queue.clear();
         // As the store does before a term begins.
         if self.transaction.is_in_transaction() {
             self.append(vec![MetadataRecord::AbortTransaction(AbortTransactionRecord::default()).into()]);
@@ -218,17 +224,17 @@ impl World {
             }
             Action::Work { ticket, work } => {
                 let shown = show(&work);
-                self.works.push_back((ticket, work));
+                self.queue.push_back((ticket, work));
                 shown
             }
         };
         self.transcript.push_str(&format!("    {shown}\n"));
     }
 
-    /// Runs until nothing is left to do, at most so many works; timers included if ZooKeeper is up.
+    /// Runs until the driver has nothing left to do. Its timers fire only while ZooKeeper is up.
     pub(super) fn run(&mut self) {
         for _ in 0..500 {
-            let Some((ticket, work)) = self.works.pop_front() else {
+            let Some((ticket, work)) = self.queue.pop_front() else {
                 match self.driver.wake_at().filter(|due| Some(*due) != self.driver.full_diff_at()) {
                     Some(wake_at) if !self.zookeeper_is_down => {
                         self.now = self.now.max(wake_at);
@@ -241,9 +247,9 @@ impl World {
                     _ => return,
                 }
             };
-            self.works_done += 1;
-            let crash = self.crash_at.filter(|(at, _)| *at == self.works_done);
-            if crash == Some((self.works_done, true)) {
+            self.actions_done += 1;
+            let crash = self.crash_at.filter(|(at, _)| *at == self.actions_done);
+            if crash == Some((self.actions_done, true)) {
                 self.transcript.push_str("crash before\n");
                 self.elect();
                 continue;
@@ -259,9 +265,9 @@ impl World {
         panic!("the driver does not come to rest:\n{}", self.transcript);
     }
 
-    /// The next work is done, and its reply heard.
+    /// Carries out the next action, and gives the driver its reply.
     pub(super) fn work(&mut self) {
-        let (ticket, work) = self.works.pop_front().expect("something is on its way");
+        let (ticket, work) = self.queue.pop_front().expect("something is on its way");
         let reply = self.perform(&work, false);
         self.reply(ticket, reply);
     }
@@ -278,9 +284,9 @@ impl World {
         self.tell(Event::Committed { image, at });
     }
 
-    /// The next work is not done, and gets this reply. `expected` says which work that is.
+    /// The next action is not carried out, and gets this reply. `expected` says which action that is.
     pub(super) fn reply_to_next(&mut self, reply: Reply, expected: &str) {
-        let (ticket, _) = self.works.pop_front().expect(expected);
+        let (ticket, _) = self.queue.pop_front().expect(expected);
         self.tell(Event::Reply { ticket, reply });
     }
 
@@ -337,12 +343,12 @@ impl World {
         self.log_end = self.transaction.next_offset();
     }
 
-    /// What the world does. A commit cut off by a crash loses its last record.
+    /// Carries out an action. A commit that is cut off by a crash loses its last record.
     pub(super) fn perform(&mut self, work: &Work, is_cut: bool) -> Reply {
         let down = || "ZooKeeper is down".to_owned();
         match work {
             Work::Stage => {
-                let tree = Some(Arc::new(self.tree.clone()));
+                let tree = Some(Arc::new(self.zookeeper.clone()));
                 Reply::Staged(Ok(Box::new(Staged { findings: self.findings.clone(), tree })))
             }
             Work::Inspect if self.zookeeper_is_down => Reply::Inspected(Err(NoAnswer(down()))),
@@ -364,7 +370,7 @@ impl World {
             }
             Work::Confirm => Reply::Confirmed(true),
             Work::Seize { kraft_epoch, controller_epoch_zk_version } => {
-                let facts = self.raft.sidecar.migration.clone().expect("a claim follows an order");
+                let facts = self.raft.sidecar.migration.clone().expect("a claim follows a command");
                 assert_ne!(facts.phase, MigrationPhase::RollingBack, "no leader claims from Back1 on");
                 assert_eq!(*controller_epoch_zk_version, self.zk_controller_epoch);
                 if self.controller.kraft_controller_epoch != kraft_epoch.0 {
@@ -379,7 +385,7 @@ impl World {
                 Reply::Claimed(Ok(self.claim(*kraft_epoch)))
             }
             Work::Relist { .. } => {
-                let tree = Arc::new(self.tree.clone());
+                let tree = Arc::new(self.zookeeper.clone());
                 Reply::Listed(Ok(Listing {
                     tree,
                     uncarried: self.findings.uncarried.clone(),
@@ -401,9 +407,9 @@ impl World {
             Work::Reload => Reply::Loaded(Some(self.loaded())),
             Work::Apply { .. } if self.zookeeper_is_down => Reply::Applied(Err(CommitError::Unavailable(down()))),
             Work::Apply { plan, .. } => {
-                let mut delta = Delta::new(&self.tree);
-                delta.replay_all(&plan.records).expect("a plan fits the tree it was made for");
-                self.tree = delta.apply().0;
+                let mut delta = Delta::new(&self.zookeeper);
+                delta.replay_all(&plan.records).expect("a plan fits the metadata that it was made for");
+                self.zookeeper = delta.apply().0;
                 Reply::Applied(Ok(vec![Outcome::Committed(Position(1))]))
             }
             Work::Mark { progress, .. } => {
@@ -416,7 +422,7 @@ impl World {
             Work::Pad { .. } => Reply::Padded(Ok(())),
             Work::ReadAhead { .. } if self.zookeeper_is_down => Reply::ReadAhead(Err(NoAnswer(down()))),
             Work::ReadAhead { .. } => Reply::ReadAhead(Ok(())),
-            Work::Verify if !crate::reconcile::repair(&self.tree, &self.raft, holds_everything).is_empty() => {
+            Work::Verify if !crate::reconcile::repair(&self.zookeeper, &self.raft, holds_everything).is_empty() => {
                 Reply::Verified(Verdict::Different, Vec::new())
             }
             Work::Verify => {
@@ -431,7 +437,7 @@ impl World {
         }
     }
 
-    /// The works that give the controller role to a broker.
+    /// The actions that give the controller role to a broker.
     fn hand_over(&mut self, work: &Work) -> Reply {
         match work {
             Work::Release { highest_stamp, controller_epoch_zk_version } => {
@@ -521,7 +527,7 @@ impl World {
 
     #[track_caller]
     pub(super) fn assert_agreed(&self) {
-        let records = crate::reconcile::repair(&self.tree, &self.raft, holds_everything);
+        let records = crate::reconcile::repair(&self.zookeeper, &self.raft, holds_everything);
         assert!(records.is_empty(), "{records:?}\n{}", self.transcript);
     }
 }

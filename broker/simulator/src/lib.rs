@@ -1,29 +1,9 @@
-//! A simulator for the data path. It runs three brokers, two controllers and their clients on one thread with a
-//! simulated clock, and injects faults that are chosen from a seed.
+//! The deterministic simulator: real brokers and controllers on one thread, with a simulated clock and faults that come from a seed.
+//! `README.md`, beside this crate's `Cargo.toml`, says how to run, replay and extend it.
 //!
-//! The production code under test is the request handlers of `kedge-api`, request dispatch, connections, replicas,
-//! coordinators, controllers, and `kedge-log` on real files. The network
-//! ([`MemoryNetwork`](kedge_net::connector::memory::MemoryNetwork)), the controllers' metadata store (`MemoryCluster`)
-//! and the clients are models.
-//!
-//! Begin with [`process`] and [`oracle`]. Each simulated process is an async runtime, and dropping the runtime
-//! simulates killing the process. The oracle checks the responses that clients receive.
-//!
-//! A crash leaves files intact, as `kill -9` does. A power loss also discards any unsynced data at the end of each file,
-//! and file operations can fail ([`failing_disk`]).
-//!
-//! In ZooKeeper mode ([`zookeeper`]), the server's own startup code starts the brokers against a model of the ensemble.
-//! In this mode, topics can also have retention and compaction configs that differ from the brokers' defaults
-//! ([`topic_owner`], checked by [`retained`]).
-//!
-//! [`cluster`] adds real controllers to that mode. It runs a migration, followed by partitions of the quorum or by a
-//! rollback with faults.
-//!
-//! Every kind of run replays exactly. To replay a seed with its trace and the brokers' log, run:
-//!
-//! ```sh
-//! KEDGE_SIMULATOR_SEED=<n> cargo test -p kedge-broker-simulator one_seed -- --nocapture
-//! ```
+//! - [`world`] runs the data path: clients produce and consume while brokers, links and disks fail. [`oracle`] checks the responses.
+//! - [`cluster`] runs the migration, with the real Raft log.
+//! - [`process`], [`site`] and [`zookeeper`] are what both run on.
 
 #![cfg(test)]
 

@@ -284,7 +284,7 @@ impl Model {
         }
     }
 
-    /// A broker on the log goes by what it has read of it so far. One on ZooKeeper reads the log to its end first.
+    /// A broker on the metadata log goes by what it has read of it so far. One on ZooKeeper reads the log to its end first.
     fn switch(&self, state: &State, broker: &mut Broker) -> Result<(), Violation> {
         let Some(process) = &mut broker.process else { return Ok(()) };
         let (log_state, source) = match process.membership.source() {

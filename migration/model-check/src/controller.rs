@@ -1,4 +1,4 @@
-//! A controller of the quorum: the real driver, with the two queues of works that its runtime keeps.
+//! A controller of the quorum: the real driver, with the two queues of [`Work`] that its runtime keeps.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -34,8 +34,8 @@ pub(super) struct Controller {
     pub(super) driver: Driver,
     /// What the driver was last told about the brokers.
     pub(super) fleet: Interned<Fleet>,
-    pub(super) zookeeper_works: VecDeque<(Ticket, Interned<Work>)>,
-    pub(super) log_works: VecDeque<(Ticket, Interned<Work>)>,
+    pub(super) zookeeper_queue: VecDeque<(Ticket, Interned<Work>)>,
+    pub(super) log_queue: VecDeque<(Ticket, Interned<Work>)>,
     pub(super) unanswered: BTreeSet<OperatorStep>,
     pub(super) is_frozen: bool,
     /// The driver's status says that ZooKeeper has everything.
@@ -49,9 +49,9 @@ pub(super) enum Input {
     OperatorStep(OperatorStep),
     /// The controller itself has decided something.
     Committed(Log),
-    /// The first work for ZooKeeper has ended.
+    /// The first action for ZooKeeper has ended.
     ZooKeeperReply(Interned<Reply>),
-    /// The first work for the log has ended, with the log as it is now.
+    /// The first action for the metadata log has ended, with that log as it is now.
     LogReply {
         log: Log,
         is_answered: bool,
@@ -113,7 +113,7 @@ impl Controller {
                 Action::Freeze => self.is_frozen = true,
                 Action::Unfreeze => self.is_frozen = false,
                 Action::Work { ticket, work } => {
-                    let queue = if work.is_for_the_log() { &mut self.log_works } else { &mut self.zookeeper_works };
+                    let queue = if work.is_for_the_log() { &mut self.log_queue } else { &mut self.zookeeper_queue };
                     queue.push_back((ticket, works.intern(work)));
                 }
                 Action::Answer { command_number, .. } => {
@@ -147,11 +147,11 @@ impl Controller {
             }
             Input::Committed(log) => self.handle(committed(&log), START, works),
             Input::ZooKeeperReply(reply) => {
-                let (ticket, _) = self.zookeeper_works.pop_front().expect("a reply follows a work");
+                let (ticket, _) = self.zookeeper_queue.pop_front().expect("a reply follows a request");
                 self.handle(Event::Reply { ticket, reply: Reply::clone(&reply) }, START, works);
             }
             Input::LogReply { log, is_answered } => {
-                let (ticket, work) = self.log_works.pop_front().expect("a reply follows a work");
+                let (ticket, work) = self.log_queue.pop_front().expect("a reply follows a request");
                 let reply = match *work {
                     Work::Reload => Reply::Loaded(is_answered.then(|| log.loaded())),
                     _ => Reply::Commit(if is_answered { CommitReply::Committed } else { CommitReply::Unknown }),
@@ -205,8 +205,8 @@ impl Model {
             let mut controller = Controller {
                 driver: Driver::new(Settings::new(controller_id(log.leader_epoch), |_| true)),
                 fleet: fleet.clone(),
-                zookeeper_works: VecDeque::new(),
-                log_works: VecDeque::new(),
+                zookeeper_queue: VecDeque::new(),
+                log_queue: VecDeque::new(),
                 unanswered: BTreeSet::new(),
                 is_frozen: false,
                 reports_no_lag: false,
@@ -228,13 +228,13 @@ impl Model {
     }
 
     fn intern_controller(&self, mut controller: Controller) -> Interned<Controller> {
-        let works = controller.zookeeper_works.iter_mut().chain(&mut controller.log_works);
+        let works = controller.zookeeper_queue.iter_mut().chain(&mut controller.log_queue);
         controller.driver.canonicalize(works.map(|(ticket, _)| ticket));
         controller.reports_no_lag = controller.driver.status().mirror_lag == Some(0);
         self.controllers.controllers.intern(controller)
     }
 
-    /// The log after a work of the active controller; none if this fault does not apply to it.
+    /// The metadata log after an action of the active controller; none if this fault does not apply to it.
     pub(super) fn call_quorum(&self, log: &Log, work: &Interned<Work>, delivery: Delivery) -> Option<Log> {
         match (&**work, delivery) {
             (Work::Commit { batches }, Delivery::Complete | Delivery::ReplyLost) => {

@@ -1,4 +1,4 @@
-//! What the checks before a migration and before an undo find, in the random simulation and in the model check.
+//! What the checks before a migration and before an undo find in the model.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub(crate) fn broker_findings(fleet: &Fleet) -> BTreeMap<BrokerId, BrokerFinding
     brokers.collect()
 }
 
-/// No node and no metadata is in the way.
+/// No node and no metadata blocks the undo.
 pub(crate) fn undo_findings(destination: Destination) -> Box<UndoFindings> {
     let nodes = BTreeMap::new;
     Box::new(UndoFindings {

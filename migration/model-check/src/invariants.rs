@@ -1,4 +1,4 @@
-//! What may never be.
+//! Comparisons of metadata on which the invariants of the model check and of the simulator rest.
 
 use kedge_metadata_state::{
     BrokerId, Image, TopicIdPartition,
@@ -7,8 +7,8 @@ use kedge_metadata_state::{
 };
 use kedge_migration::reconcile::repair;
 
-/// What `now` has lost of `before`: the ruling image before and after a step in which nobody was allowed to change
-/// anything. Leader epochs and producer ids may rise, never fall.
+/// Describes what `now` has lost of `before`. They are the authoritative metadata before and after a step in which nobody was
+/// allowed to change anything. Leader epochs and producer IDs may rise, but never fall.
 pub fn lost(before: &Image, now: &Image) -> Option<String> {
     for topic in before.topics.by_id.values() {
         for (partition_id, was) in &topic.partitions {
@@ -48,9 +48,9 @@ fn client_configs(image: &Image) -> ConfigsImage {
     image.with_records([undo::zookeeper_connect_record(None)]).expect("a config can always be deleted").configs
 }
 
-/// With lag 0 both stores say the same.
-pub fn disagreement(tree: &Image, quorum: &Image) -> Option<String> {
-    let records = repair(tree, quorum, |_| true);
+/// Describes how ZooKeeper differs from the metadata log. It must not while the dual-write reports no lag.
+pub fn disagreement(zookeeper: &Image, quorum: &Image) -> Option<String> {
+    let records = repair(zookeeper, quorum, |_| true);
     (!records.is_empty()).then(|| {
         let records: Vec<String> = records.iter().map(ToString::to_string).collect();
         format!("lag is 0 and the stores differ: {}", records.join(", "))

@@ -1,20 +1,7 @@
-//! A model check of the migration: every interleaving of a small cluster within [`Bounds`].
+//! A model check of the migration: every interleaving of a small cluster within [`Bounds`], with the real driver and the brokers' real
+//! state machine. `README.md`, beside this crate's `Cargo.toml`, says what is checked and what the model leaves out.
 //!
-//! It runs the real driver, the real boot and switch rules, the brokers' real state machine, and the controller's real decisions on
-//! registrations and ISRs. The quorum, ZooKeeper and the code that connects these parts are models. `properties.rs` says what is
-//! checked, and `step.rs` what can happen.
-//!
-//! The model leaves these things out:
-//!
-//! - Durations. Timers fire in any order. A broker's grace period and the driver's limit on retries never run out.
-//! - The cluster has one partition, with a replica on every broker. A replica that left the ISR does not rejoin it.
-//! - A work of the driver takes effect and is answered in one step, unless a fault intervenes.
-//! - The active controller sees every change of a broker's status at once. A broker that has roles gets new metadata at once,
-//!   unless it comes with a change of the migration state.
-//! - Nobody else writes to ZooKeeper, and no session of a running broker expires.
-//!
-//! The search is not Stateright's, because that has no property of the form "stays reachable", and its `eventually` is only
-//! correct on graphs without cycles.
+//! Begin with `step.rs`, which says what can happen, and `properties.rs`, which says what must hold.
 
 mod bounds;
 mod broker;

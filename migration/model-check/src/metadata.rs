@@ -56,7 +56,7 @@ pub(super) fn replay(image: &Image, records: &[Record]) -> Image {
 }
 
 /// What ZooKeeper holds at first: broker 1 leads, and all brokers are in sync.
-pub(super) fn initial_tree(broker_ids: &[BrokerId]) -> Image {
+pub(super) fn initial_zookeeper(broker_ids: &[BrokerId]) -> Image {
     let topic = TopicRecord { name: TOPIC.to_owned(), topic_id: PARTITION.topic_id };
     let partition = PartitionRecord {
         topic_id: PARTITION.topic_id,
@@ -87,11 +87,11 @@ fn set_config(value: u8) -> Record {
     MetadataRecord::Config(record).into()
 }
 
-/// The model keeps the brokers' znodes apart from the tree's image. This adds them.
-fn with_znodes(tree: &Image, broker_ids: &[BrokerId]) -> Image {
+/// The model keeps the brokers' znodes apart from ZooKeeper's image. This adds them.
+fn with_znodes(zookeeper: &Image, broker_ids: &[BrokerId]) -> Image {
     let registration = |&broker_id| RegisterBrokerRecord { broker_id, fenced: false, ..Default::default() };
     let records = broker_ids.iter().map(|broker_id| MetadataRecord::RegisterBroker(registration(broker_id)).into());
-    replay(tree, &records.collect::<Vec<_>>())
+    replay(zookeeper, &records.collect::<Vec<_>>())
 }
 
 fn records<T>(decision: Decision<T>) -> Vec<Record> {
@@ -102,7 +102,7 @@ fn records<T>(decision: Decision<T>) -> Vec<Record> {
 fn decide(image: &Image, request: &Request) -> Option<Vec<Record>> {
     let view = match request {
         Request::Revisit(broker_ids) => with_znodes(image, broker_ids),
-        // As in the controller's runtime: before the copy, the topics in the log do not count.
+        // As in the controller's runtime: before the copy, the topics in the metadata log do not count.
         _ if image.features.zk_migration_state == ZkMigrationState::PreMigration => {
             Image { topics: Default::default(), ..image.clone() }
         }
@@ -163,7 +163,7 @@ impl Model {
         })
     }
 
-    /// What a broker gets from the log or from the ZooKeeper controller, without the parts that it never looks at.
+    /// What a broker gets from the metadata log or from the ZooKeeper controller, without the parts that it never looks at.
     pub(super) fn view(&self, image: &Interned<Image>, broker_id: BrokerId) -> Interned<Image> {
         self.metadata.views.get((image.clone(), broker_id), || {
             let mut view = Image { sidecar: Default::default(), next_producer_id: 0, ..Image::clone(image) };

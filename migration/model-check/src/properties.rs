@@ -20,11 +20,11 @@ use crate::invariants::{self, is_in_sync_with_others};
 /// A property that does not hold.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Violation {
-    /// The log is authoritative, and the quorum does not hold `/controller`.
+    /// The metadata log is authoritative, and the quorum does not hold `/controller`.
     TwoAuthorities,
     /// The authoritative metadata changed without a decision of a controller.
     ChangeLost(String),
-    /// The driver reports no lag or has finalized, and ZooKeeper differs from the log.
+    /// The driver reports no lag or has finalized, and ZooKeeper differs from the metadata log.
     MirrorDiffers(String),
     /// A broker boots on, or switches to, the store that is not the authority.
     WrongSource {
@@ -33,7 +33,7 @@ pub enum Violation {
         /// The store.
         source: Authority,
     },
-    /// A switch to the log is due, and would harm the broker.
+    /// A switch to the metadata log is due, and would harm the broker.
     SwitchRefused {
         /// The broker.
         broker_id: BrokerId,
@@ -53,7 +53,9 @@ pub enum Violation {
 impl fmt::Display for Violation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Violation::TwoAuthorities => f.write_str("the log is authoritative, but the quorum has lost /controller"),
+            Violation::TwoAuthorities => {
+                f.write_str("the metadata log is authoritative, but the quorum has lost /controller")
+            }
             Violation::ChangeLost(what) => write!(f, "an acknowledged change is lost: {what}"),
             Violation::MirrorDiffers(what) => f.write_str(what),
             Violation::WrongSource { broker_id, source } => {
@@ -73,11 +75,11 @@ impl fmt::Display for Violation {
 /// `Final` must be reachable from every state. The other two must be reachable until `finalize`, and again from an `undo` on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Goal {
-    /// The mirror has no lag, and every broker is unfenced and serves from the log. It must be reachable without a `rollback`.
+    /// The mirror has no lag, and every broker is unfenced and serves from the metadata log. It must be reachable without a `rollback`.
     Dual,
     /// A broker is the controller, and every broker is registered and serves from ZooKeeper. It must be reachable without a `start`.
     ZooKeeper,
-    /// The controller is not frozen and has answered every command. Every broker is unfenced, serves from the log, and has read there
+    /// The controller is not frozen and has answered every command. Every broker is unfenced, serves from the metadata log, and has read there
     /// that the migration is finalized.
     Final,
 }
@@ -179,10 +181,12 @@ impl Model {
         }
         let finalizes = after.log.state() == ZkMigrationState::PostMigration && before.log.state() != after.log.state();
         let is_mirrored = after.log.state() == ZkMigrationState::Migration && after.active.reports_no_lag;
-        let (tree, log) = (&after.zookeeper.image, &after.log.image);
+        let (zookeeper, log) = (&after.zookeeper.image, &after.log.image);
         if (finalizes || is_mirrored)
-            && let Some(what) =
-                self.properties.disagreements.get((tree.clone(), log.clone()), || invariants::disagreement(tree, log))
+            && let Some(what) = self
+                .properties
+                .disagreements
+                .get((zookeeper.clone(), log.clone()), || invariants::disagreement(zookeeper, log))
         {
             return Err(Violation::MirrorDiffers(what));
         }

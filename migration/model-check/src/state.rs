@@ -10,7 +10,7 @@ use super::{
     broker::Broker,
     controller::{Controller, Input},
     intern::Interned,
-    metadata::{initial_log, initial_tree},
+    metadata::{initial_log, initial_zookeeper},
     quorum::Log,
     step::{BrokerStep, OperatorStep, Step},
     zookeeper::ZooKeeper,
@@ -46,15 +46,16 @@ impl State {
     /// A cluster on ZooKeeper, whose brokers have registered with a new quorum.
     pub(super) fn initial(model: &Model) -> State {
         let broker_ids: Vec<BrokerId> = (1..=model.bounds.brokers.into()).collect();
-        let tree = model.images.intern(initial_tree(&broker_ids));
-        let brokers: Vec<Broker> = broker_ids.iter().map(|id| Broker::serving(*id, model.view(&tree, *id))).collect();
+        let zookeeper = model.images.intern(initial_zookeeper(&broker_ids));
+        let brokers: Vec<Broker> =
+            broker_ids.iter().map(|id| Broker::serving(*id, model.view(&zookeeper, *id))).collect();
         let log = Log::new(model.images.intern(initial_log()));
         let mut state = State {
             active: model.elect(&log, &model.fleet(&log, brokers.iter())),
             former: None,
             late_request: None,
             log,
-            zookeeper: ZooKeeper::new(tree, broker_ids[0]),
+            zookeeper: ZooKeeper::new(zookeeper, broker_ids[0]),
             brokers: brokers.into_iter().map(Rc::new).collect(),
             used: Used::default(),
         };
@@ -101,8 +102,8 @@ impl State {
 
     /// No request of any controller is under way.
     pub(super) fn is_idle(&self) -> bool {
-        self.active.zookeeper_works.is_empty()
-            && self.active.log_works.is_empty()
+        self.active.zookeeper_queue.is_empty()
+            && self.active.log_queue.is_empty()
             && self.former.is_none()
             && self.late_request.is_none()
     }

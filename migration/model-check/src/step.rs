@@ -295,7 +295,7 @@ impl Model {
         }
         // The quorum refuses its commits, so only its writes to ZooKeeper matter.
         state.former.take_if(|former| {
-            former.zookeeper_works.is_empty()
+            former.zookeeper_queue.is_empty()
                 && !former.awaits_retry()
                 && self.tell(former, Input::Fleet(former.fleet.clone())) == *former
         });
@@ -338,7 +338,7 @@ impl Model {
     fn zookeeper_work(&self, state: &mut State, role: Role, delivery: Delivery) {
         let controller = if role == Role::Active { Some(&state.active) } else { state.former.as_ref() };
         let Some(controller) = controller else { return };
-        let Some((_, work)) = controller.zookeeper_works.front() else { return };
+        let Some((_, work)) = controller.zookeeper_queue.front() else { return };
         let asks_quorum = matches!(**work, Work::Confirm);
         let Some((zookeeper, reply)) = self.call_zookeeper(call(state, role, work, delivery)) else { return };
         if delivery == Delivery::Late {
@@ -349,7 +349,7 @@ impl Model {
         match role {
             Role::Active => state.active = after,
             // It has learnt of the failover from the quorum's answer.
-            Role::Former if asks_quorum && after.zookeeper_works.is_empty() => state.former = None,
+            Role::Former if asks_quorum && after.zookeeper_queue.is_empty() => state.former = None,
             Role::Former => state.former = Some(after),
         }
     }
@@ -363,7 +363,7 @@ impl Model {
     }
 
     fn log_work(&self, state: &mut State, delivery: Delivery) {
-        let Some((_, work)) = state.active.log_works.front() else { return };
+        let Some((_, work)) = state.active.log_queue.front() else { return };
         let Some(log) = self.call_quorum(&state.log, work, delivery) else { return };
         state.log = log.clone();
         state.active = self.tell(&state.active, Input::LogReply { log, is_answered: delivery == Delivery::Complete });

@@ -26,10 +26,10 @@ fn action(state: &State, step: Step) -> String {
         Step::UpdateIsr => "the controller updates the ISR".to_owned(),
         Step::ZooKeeperWork(role, delivery) => {
             let controller = state.former.as_ref().filter(|_| role == Role::Former).unwrap_or(&state.active);
-            work(role, &controller.zookeeper_works[0].1, delivery)
+            work(role, &controller.zookeeper_queue[0].1, delivery)
         }
         Step::LateRequest => "the request that was given up arrives".to_owned(),
-        Step::LogWork(delivery) => work(Role::Active, &state.active.log_works[0].1, delivery),
+        Step::LogWork(delivery) => work(Role::Active, &state.active.log_queue[0].1, delivery),
         Step::Timer(role) => format!("a timer of {} fires", controller(role)),
         Step::ZooKeeperStall => "FAULT: ZooKeeper is silent for too long".to_owned(),
         Step::ReplaceZooKeeper => "ZooKeeper is replaced by an empty one".to_owned(),

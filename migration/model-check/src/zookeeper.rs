@@ -1,4 +1,4 @@
-//! ZooKeeper, and the works of the driver on it. The fences are those of `kedge_zookeeper`'s mirror and take-over.
+//! ZooKeeper, and what each [`Work`] of the driver does to it. The fences are those of `kedge_zookeeper`'s mirror and take-over.
 
 use kedge_metadata_state::{BrokerId, Image, diff::is_same_but_local, image::PartitionImage};
 use kedge_metadata_store::{
@@ -67,7 +67,7 @@ impl Migration {
     }
 }
 
-/// The tree, without the znodes of brokers.
+/// The content of ZooKeeper, without the znodes of brokers.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct ZooKeeper {
     pub(super) image: Interned<Image>,
@@ -79,7 +79,7 @@ pub(super) struct ZooKeeper {
     migration: Option<Migration>,
 }
 
-/// A work, and everything that its result depends on.
+/// A [`Work`], and everything that its result depends on.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Call {
     pub(super) zookeeper: ZooKeeper,
@@ -244,16 +244,16 @@ impl ZooKeeper {
     }
 }
 
-/// The tree after the mirror has written the difference to `wanted`, or only its first record.
-fn mirror(tree: &Image, wanted: &Image, is_partial: bool) -> Image {
-    let mut records = repair(tree, wanted, |_| true);
+/// ZooKeeper after the dual-write has written the difference to `wanted`, or only its first record.
+fn mirror(zookeeper: &Image, wanted: &Image, is_partial: bool) -> Image {
+    let mut records = repair(zookeeper, wanted, |_| true);
     if is_partial {
         records.truncate(1);
     }
-    let mut after = replay(tree, &records);
+    let mut after = replay(zookeeper, &records);
     // In ZooKeeper the partition epoch is the dataVersion, which counts writes.
     if let Some(new) = partition(&after) {
-        let old = partition(tree);
+        let old = partition(zookeeper);
         let partition_epoch = old.map_or(0, |old| old.partition_epoch + i32::from(!is_same_but_local(old, new)));
         let directories = old.unwrap_or(new).directories.clone();
         let written = PartitionImage { partition_epoch, directories, ..new.clone() };
@@ -262,15 +262,15 @@ fn mirror(tree: &Image, wanted: &Image, is_partial: bool) -> Image {
     after
 }
 
-fn pad(tree: &Image, pads: &[PartitionPad]) -> Image {
-    let old = partition(tree).expect("the topic is never deleted");
+fn pad(zookeeper: &Image, pads: &[PartitionPad]) -> Image {
+    let old = partition(zookeeper).expect("the topic is never deleted");
     let partition_epoch = pads.iter().map(|pad| pad.partition_epoch).fold(old.partition_epoch, i32::max);
-    let mut after = tree.clone();
+    let mut after = zookeeper.clone();
     after.topics.put_partition(PARTITION, PartitionImage { partition_epoch, ..old.clone() });
     after
 }
 
-/// What the driver is told after a fault. None if the fault does not apply to this work, or if it equals another one there.
+/// What the driver is told after a fault. None if the fault does not apply to this [`Work`], or if it equals another one there.
 fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
     let cause = || "no answer".to_owned();
     let write_error = || match delivery {
@@ -309,7 +309,7 @@ fn failure(work: &Work, delivery: Delivery) -> Option<Reply> {
 }
 
 impl Model {
-    /// ZooKeeper after the call, and the reply; none if the call's fault does not apply to its work.
+    /// ZooKeeper after the call, and the reply; none if the call's fault does not apply to its [`Work`].
     pub(super) fn call_zookeeper(&self, call: Call) -> Option<(ZooKeeper, Interned<Reply>)> {
         self.zookeeper.calls.get(call.clone(), || {
             let mut zookeeper = call.zookeeper.clone();

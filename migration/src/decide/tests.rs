@@ -140,12 +140,12 @@ fn rollback_from_every_state_before_final() {
 fn a_foreign_migration_znode_blocks_and_the_tree_stays_untouched() {
     let mut fixture = Fixture::new();
     fixture.findings.migration = MigrationZnode::Content { progress: FOREIGN_PROGRESS, zk_version: 4 };
-    let tree = fixture.zookeeper.clone();
+    let before = fixture.zookeeper.clone();
     fixture.elect();
     fixture.start();
     assert_eq!(fixture.word(), "blocked(KM103)");
     assert_eq!(fixture.driver.status().word.exit_code(), 11);
-    assert!(fixture.zookeeper == tree && fixture.controller.controller_id == Some(1));
+    assert!(fixture.zookeeper == before && fixture.controller.controller_id == Some(1));
     fixture.findings.migration = MigrationZnode::Absent;
     fixture.run_after(Event::Tick);
     assert_eq!(fixture.driver.state(), DriverState::Dual);

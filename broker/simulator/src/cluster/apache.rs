@@ -53,6 +53,8 @@ use crate::{
 const LISTENER: &str = "PLAINTEXT";
 /// `inter.broker.protocol.version` 3.4-IV0, which is far below the quorum's metadata.version.
 const PROTOCOL_LEVEL: i16 = 8;
+/// The model does not read the metadata log, and reports an offset beyond its end. The quorum unfences only a broker that has caught up.
+const ALL_READ: i64 = 1 << 40;
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 /// Between two fetches from one leader, and between two looks at the ISRs.
@@ -132,11 +134,10 @@ impl ApacheBroker {
                 self.replicas.lock().quorum_epoch = accepted.map(|response| response.broker_epoch);
             }
             let Some(broker_epoch) = self.replicas.lock().quorum_epoch else { continue };
-            // The quorum unfences a broker that has read the metadata log up to its own registration.
             let heartbeat = BrokerHeartbeatRequest {
                 broker_id,
                 broker_epoch,
-                current_metadata_offset: broker_epoch,
+                current_metadata_offset: ALL_READ,
                 ..Default::default()
             };
             while let Some(response) = call(&connector, voter_id, 1, &heartbeat).await {

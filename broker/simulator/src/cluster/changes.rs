@@ -235,10 +235,11 @@ impl Cluster {
         };
         self.witness.tell("a deposed ZooKeeper controller takes producer IDs");
         self.changes.0.lock().producer_id_blocks.push(block_start);
-        self.ensemble
-            .model()
-            .outside_write(&[Op::set(znodes::PRODUCER_ID_BLOCK, block.encode(), None)])
-            .expect("brokers create it");
+        let write = match self.stores.znodes.contains(znodes::PRODUCER_ID_BLOCK) {
+            true => Op::set(znodes::PRODUCER_ID_BLOCK, block.encode(), None),
+            false => Op::create(znodes::PRODUCER_ID_BLOCK, block.encode()),
+        };
+        self.ensemble.model().outside_write(&[write]).expect("the znodes were just read");
         self.read_zookeeper();
     }
 

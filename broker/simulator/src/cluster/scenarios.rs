@@ -37,8 +37,8 @@ pub(crate) enum Scenario {
     /// A finalized migration is undone, rolled back and made again, with random faults and metadata changes. In odd seeds, an empty
     /// ZooKeeper replaces the former one first.
     Undo,
-    /// The commands of [`Scenario::Faults`] with a single fault: these nodes are killed and started again at once, after this many
-    /// steps in which the migration has passed a crash point. If there are fewer such steps, nobody restarts.
+    /// The commands of [`Scenario::Faults`] and then an undo, with a single fault: these nodes are killed and started again at once,
+    /// after this many steps in which the migration has passed a crash point. If there are fewer such steps, nobody restarts.
     Restart { node_ids: &'static [BrokerId], after_steps: usize },
     /// In `dual`, links between the voters fail.
     QuorumPartitions,
@@ -207,14 +207,13 @@ impl Cluster {
     fn migrate_twice_with_restart(&mut self, node_ids: &[BrokerId], after_steps: usize) -> Checked {
         *self.hooks.splits.lock() = Some(fork(&mut self.random));
         let mut step_count = 0;
-        for goal in [Goal::Migrate, Goal::RollBack, Goal::Migrate, Goal::Finalize] {
+        for goal in [Goal::Migrate, Goal::RollBack, Goal::Migrate, Goal::Finalize, Goal::Undo] {
             self.set_goal(goal);
             let deadline = self.now + GOAL_TIMEOUT;
             while self.operator.goal.is_some() && self.now < deadline {
                 let passed_before = self.hooks.passed.lock().len();
                 self.step()?;
                 if self.hooks.passed.lock().len() > passed_before {
-                    self.witness.tell("a restart is possible here");
                     if step_count == after_steps {
                         self.restart(node_ids);
                     }
@@ -222,8 +221,11 @@ impl Cluster {
                 }
             }
             self.check_goal_reached()?;
+            if goal == Goal::Finalize {
+                self.check_left_in_zookeeper()?;
+            }
         }
-        self.check_left_in_zookeeper()
+        Ok(())
     }
 
     /// A new order of the replicas raises a partition's partition epoch and not its leader epoch. Random changes follow.

@@ -79,9 +79,12 @@ pub(super) struct History {
 
 /// A Kedge broker whose process was killed. It counts as having lost the ends of its logs.
 pub(super) struct UncleanStop {
-    pub(super) zxid: i64,
+    /// ZooKeeper's zxid at that time. A znode that was created later belongs to a new process.
+    zxid: i64,
+    /// A new process has finished starting.
+    has_started: bool,
     /// The partitions whose ISR it has shared with other brokers ever since.
-    pub(super) partitions: BTreeSet<TopicIdPartition>,
+    partitions: BTreeSet<TopicIdPartition>,
 }
 
 impl Cluster {
@@ -137,6 +140,11 @@ impl Cluster {
             if is_newer || (high_watermark == self.stores.high_watermark && controller.led_epoch().is_some()) {
                 self.stores.high_watermark = high_watermark;
                 self.stores.log = image;
+            }
+        }
+        for (broker_id, broker) in &self.stores.log.cluster.brokers {
+            if broker.fenced && before.cluster.is_active(*broker_id) {
+                self.witness.tell(format_args!("the quorum fences broker {broker_id}"));
             }
         }
         !Arc::ptr_eq(&before, &self.stores.log)
@@ -200,10 +208,17 @@ impl Cluster {
         let image = self.stores.authoritative_image();
         for (&broker_id, stop) in &mut self.unclean_stops {
             stop.partitions.retain(|at| invariants::is_in_sync_with_others(image, at, broker_id));
+            let services = self.brokers.get(&broker_id).and_then(|(_, status)| status.services());
+            if let Some(services) = services
+                && !std::mem::replace(&mut stop.has_started, true)
+            {
+                let source = services.image.load().stamp.authority;
+                self.witness.tell(format_args!("broker {broker_id} serves again, from {source:?}"));
+            }
             let Some(at) = stop.partitions.first() else { continue };
             let has_znode =
                 self.stores.znodes.get(&znodes::broker_path(broker_id)).is_some_and(|it| it.stat.czxid > stop.zxid);
-            if has_znode || self.brokers.get(&broker_id).is_some_and(|(_, status)| status.services().is_some()) {
+            if has_znode || stop.has_started {
                 return Err(Problem::InSyncAfterUncleanStop { broker_id, partition: partition_name(image, *at) });
             }
         }
@@ -248,7 +263,7 @@ impl Cluster {
     /// Records that a broker's process was killed.
     pub(super) fn note_unclean_stop(&mut self, broker_id: BrokerId) {
         let partitions = self.stores.authoritative_image().topics.partitions().map(|(at, ..)| at).collect();
-        self.unclean_stops.insert(broker_id, UncleanStop { zxid: self.stores.zxid, partitions });
+        self.unclean_stops.insert(broker_id, UncleanStop { zxid: self.stores.zxid, has_started: false, partitions });
     }
 
     /// Deletes every znode and ends every session, as if an empty ZooKeeper had taken the place of this one.

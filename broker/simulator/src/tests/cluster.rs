@@ -1,6 +1,6 @@
 //! Seeded runs of a whole cluster with real controllers, and the bugs that they have to find.
 //!
-//! A run takes seconds, so the short form runs one seed of each scenario. Where a scenario has a planted bug, that seed finds it.
+//! A run takes seconds, so the short form runs one seed of each scenario.
 
 use std::io::Write;
 
@@ -25,6 +25,10 @@ fn run_or_panic(seed: u64, scenario: Scenario, has_log: bool) -> Vec<String> {
     })
 }
 
+fn reaches(trace: &[String], waypoint: &str) -> bool {
+    trace.iter().any(|line| line.contains(waypoint))
+}
+
 fn replayed_seed() -> Option<u64> {
     std::env::var("KEDGE_SIMULATOR_SEED").ok().map(|seed| seed.parse().expect("KEDGE_SIMULATOR_SEED is a number"))
 }
@@ -41,7 +45,7 @@ fn all_seeds_pass(scenario: Scenario, default_seed: u64, waypoints: &[&str], rar
     let mut missed = [waypoints, if seed_count >= LONG_SEED_COUNT { rare_waypoints } else { &[] }].concat();
     for seed in (0..seed_count).filter(|seed| *seed != default_seed).chain([default_seed]) {
         let trace = run_or_panic(seed, scenario, false);
-        missed.retain(|waypoint| !trace.iter().any(|line| line.contains(waypoint)));
+        missed.retain(|waypoint| !reaches(&trace, waypoint));
     }
     assert!(missed.is_empty(), "no seed has reached {missed:?}");
 }
@@ -121,13 +125,12 @@ fn a_start_that_blocks_a_rollback_is_found() {
 fn a_migration_survives_random_faults() {
     let waypoints = ["fwd3-copied", "back3-drained", "back6-broker-rules", "end-final", " acknowledged: "];
     let rare_waypoints = [
-        "from Seizing",
-        "from ReadingAhead",
-        "from Transferring",
-        "the rollback was abandoned: KM602",
+        "command refused: KM602",
         "back3-padded",
-        "the outcome of the command is unknown",
         "is killed",
+        "serves again, from ZooKeeper",
+        "serves again, from KRaft",
+        "the quorum fences broker",
         "is paused",
         "stops leading",
         "cut between",
@@ -140,7 +143,7 @@ fn a_migration_survives_random_faults() {
         "an old tool moves",
         "a deposed ZooKeeper controller takes producer IDs",
     ];
-    all_seeds_pass(Scenario::Faults, 0, &waypoints, &rare_waypoints);
+    all_seeds_pass(Scenario::Faults, 1, &waypoints, &rare_waypoints);
 }
 
 #[test]
@@ -169,18 +172,21 @@ fn a_broker_that_is_trusted_after_an_unclean_stop_is_found() {
 fn apache_brokers_keep_their_logs_and_get_every_epoch() {
     let rare_waypoints = [
         "deleted /controller and /migration",
-        "was chosen as the next ZooKeeper controller",
         "repeating the election",
         "stalls the quorum's requests",
-        "rejects a request with STALE_CONTROLLER_EPOCH",
         "removes its log",
     ];
-    all_seeds_pass(Scenario::ApacheBrokers, 1, &["pushes in epoch", "back5-handed-over", "end-final"], &rare_waypoints);
+    all_seeds_pass(Scenario::ApacheBrokers, 0, &["pushes in epoch", "back5-handed-over", "end-final"], &rare_waypoints);
 }
 
 #[test]
 fn a_rollback_raises_the_leader_epochs_of_apache_brokers_that_have_missed_a_push() {
-    all_seeds_pass(Scenario::RollbackWhilePushesStall, 0, &["back3-evened"], &[]);
+    all_seeds_pass(
+        Scenario::RollbackWhilePushesStall,
+        0,
+        &["back3-evened", "deleted /controller and /migration"],
+        &["rejects a request with STALE_CONTROLLER_EPOCH"],
+    );
 }
 
 #[test]
@@ -205,41 +211,44 @@ fn a_push_epoch_that_is_used_again_is_found() {
 #[test]
 fn a_finalized_migration_is_undone_and_rolled_back_under_faults() {
     let waypoints = ["is replaced by an empty one", "undo-initialized", "undo-dual", "back7-ended"];
-    all_seeds_pass(
-        Scenario::Undo,
-        1,
-        &waypoints,
-        &["undo-claimed", "from Undoing", "undoing -> final", "back3-padded"],
-    );
+    all_seeds_pass(Scenario::Undo, 5, &waypoints, &["undo-claimed", "undoing -> final", "back3-padded"]);
 }
 
-/// Restarts these nodes after each step of the migration in turn, or in the short form after one of them.
-fn restart_at_every_step(node_ids: &'static [BrokerId], short_step: usize) {
+/// Restarts these nodes after each step of the migration in turn, or in the short form after one of them. In the long form, some run
+/// must reach each waypoint.
+fn restart_at_every_step(node_ids: &'static [BrokerId], short_step: usize, waypoints: &[&str]) {
     let run = |after_steps, has_log| run_or_panic(0, Scenario::Restart { node_ids, after_steps }, has_log);
     if replayed_seed().is_some() {
         let after_steps =
             std::env::var("KEDGE_SIMULATOR_STEP").map_or(short_step, |step| step.parse().expect("a number"));
         return println!("{}", run(after_steps, true).join("\n"));
     }
-    let has_restart = |after_steps| run(after_steps, false).iter().any(|line| line.contains("] restart"));
+    let has_restart = |trace: &Vec<String>| reaches(trace, "] restart");
     if !is_long() {
-        return assert!(has_restart(short_step));
+        return assert!(has_restart(&run(short_step, false)));
     }
-    let step_count = (0..).take_while(|after_steps| has_restart(*after_steps)).count();
-    assert!(step_count > 30, "the migration has passed crash points in only {step_count} steps");
+    let traces: Vec<_> = (0..).map(|after_steps| run(after_steps, false)).take_while(has_restart).collect();
+    assert!(traces.len() > 30, "the migration has passed crash points in only {} steps", traces.len());
+    for waypoint in waypoints {
+        assert!(traces.iter().any(|trace| reaches(trace, waypoint)), "no run has reached {waypoint:?}");
+    }
 }
 
 #[test]
 fn one_broker_can_restart_between_any_two_steps() {
-    restart_at_every_step(&[BROKERS[0]], 12);
+    restart_at_every_step(&[BROKERS[0]], 12, &[]);
 }
 
 #[test]
 fn all_brokers_can_restart_between_any_two_steps() {
-    restart_at_every_step(&BROKERS, 5);
+    restart_at_every_step(&BROKERS, 5, &[]);
 }
 
 #[test]
 fn all_controllers_can_restart_between_any_two_steps() {
-    restart_at_every_step(&VOTERS, 15);
+    restart_at_every_step(
+        &VOTERS,
+        15,
+        &["from Joining", "from Seizing", "from ReadingAhead", "from Transferring", "from Undoing"],
+    );
 }

@@ -1,6 +1,8 @@
-//! Java programs of the tests' own: compiled once per test against Kafka's class path.
+//! The tests' own Java programs. Their class files are kept in the set-up's cache, because compiling takes seconds of CPU time.
 
 use std::ffi::OsStr;
+use std::fs;
+use std::hash::{DefaultHasher, Hash, Hasher};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -20,20 +22,32 @@ pub struct JavaProgram {
 }
 
 impl JavaProgram {
-    /// Compiles `source` for Java 17, against the class path of Apache Kafka 3.9.2.
+    /// Compiles `source` for Java 17, against the class path of Apache Kafka 3.9.2, unless the cache has the result.
     ///
     /// # Errors
     /// [`PartsError`] if there is no `javac`, or if it does not like the source.
     pub fn compile(site: &TestSite, source: &Path) -> Result<JavaProgram, PartsError> {
         let parts = Parts::locate()?;
-        let classes = site.unique_directory("classes")?;
-        let mut command = Command::new(parts.javac());
         let class_path = parts.class_path(ClassPath::Kafka3_9_2)?;
-        command.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &class_path, "-d"]);
-        // The program may use the classes of other source files beside it.
-        command.arg(&classes).arg("-sourcepath").arg(source.with_file_name("")).arg(source);
-        tool::run_to_end(site, "javac", command, "", COMPILE_DEADLINE)?.success()?;
         let main_class = source.file_stem().unwrap_or(source.as_os_str()).to_string_lossy().into_owned();
+        // The program may use the classes of other source files beside it.
+        let source_path = source.with_file_name("");
+        let mut inputs = DefaultHasher::new();
+        let sources = java_sources(&source_path).map_err(PartsError::io(source_path.display().to_string()))?;
+        (parts.javac(), &class_path, sources).hash(&mut inputs);
+        let classes = parts.cache().join(format!("classes/{main_class}-{:016x}", inputs.finish()));
+        if !classes.exists() {
+            // Another test may compile the same program meanwhile, so the directory gets its name only when it is complete.
+            let draft = classes.with_extension(site.directory().file_name().expect("a site has a name"));
+            let mut command = Command::new(parts.javac());
+            command.args(["-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", &class_path, "-d"]);
+            command.arg(&draft).arg("-sourcepath").arg(source_path).arg(source);
+            tool::run_to_end(site, "javac", command, "", COMPILE_DEADLINE)?.success()?;
+            let renamed = fs::rename(&draft, &classes);
+            renamed
+                .or_else(|error| if classes.exists() { fs::remove_dir_all(&draft) } else { Err(error) })
+                .map_err(PartsError::io(draft.display().to_string()))?;
+        }
         Ok(JavaProgram { site: site.clone(), main_class, classes })
     }
 
@@ -81,4 +95,12 @@ impl JavaProgram {
         command.arg(&self.main_class).args(args);
         Ok(command)
     }
+}
+
+/// The content of each Java file in a directory, in the order of their names.
+fn java_sources(directory: &Path) -> std::io::Result<Vec<Vec<u8>>> {
+    let mut paths = fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
+    paths.retain(|path| path.extension().is_some_and(|extension| extension == "java"));
+    paths.sort();
+    paths.iter().map(fs::read).collect()
 }

@@ -3,17 +3,16 @@
 
 use std::{
     collections::BTreeMap,
-    path::PathBuf,
     thread::JoinHandle,
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::TestSite;
 use serde_json::{Value, json};
 
 use super::{
     Kedge,
     cluster::FIRST_CONTROLLER_ID,
+    crash_points::{Trap, TrapAction, crash_folder},
     migration::{MigrationCluster, wait_for_equal_proof},
     node_calls::{self, Refusal},
     wait_for,
@@ -63,105 +62,6 @@ impl Way {
 
     fn authority(self) -> &'static str {
         if self == Way::Back { "zookeeper" } else { "kraft" }
-    }
-}
-
-/// What happens at a crash point.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Deed {
-    /// The process that reaches the crash point aborts.
-    Abort,
-    /// The process waits there until the trap is dropped.
-    Pause,
-    /// The process waits there until the broker with this index has been killed.
-    KillBroker(usize),
-    /// The process waits there until another one has aborted at this second crash point.
-    WaitForAbortAt(&'static str),
-}
-
-/// A crash point that is armed.
-pub struct Trap {
-    pub place: &'static str,
-    pub deed: Deed,
-    folder: PathBuf,
-    /// When the crash point was reached.
-    pub hit: Option<Instant>,
-    /// Whether the trap's action is complete, so that no process has to wait at the crash point any longer.
-    is_released: bool,
-    /// The number of process exits that are still expected because of this trap.
-    victims: usize,
-}
-
-/// The directory in which every Kedge process of the site looks for armed crash points.
-pub fn crash_folder(site: &TestSite) -> PathBuf {
-    let folder = site.directory().join("crash");
-    std::fs::create_dir_all(&folder).unwrap();
-    folder
-}
-
-impl Trap {
-    /// Arms the crash point `place`.
-    pub fn set(site: &TestSite, place: &'static str, deed: Deed) -> Trap {
-        let trap = Trap { place, deed, folder: crash_folder(site), hit: None, is_released: false, victims: 0 };
-        let _ = std::fs::remove_file(trap.folder.join("go"));
-        let action = if deed == Deed::Abort { "abort" } else { "pause" };
-        let _ = std::fs::remove_file(trap.folder.join(format!("hit-{place}")));
-        trap.arm(place, action);
-        trap
-    }
-
-    fn arm(&self, place: &str, action: &str) {
-        // Write and then rename, so that no process reads a partial file.
-        let draft = self.folder.join("draft");
-        std::fs::write(&draft, format!("{place} {action}\n")).unwrap();
-        std::fs::rename(&draft, self.folder.join("armed")).unwrap();
-    }
-
-    /// Whether the crash point was reached and the trap's action is complete.
-    pub fn is_over(&self) -> bool {
-        self.hit.is_some() && self.is_released
-    }
-
-    /// Whether any process has reached the crash point `place`.
-    pub fn was_passed(&self, place: &str) -> bool {
-        self.folder.join(format!("hit-{place}")).exists()
-    }
-
-    fn release(&mut self) {
-        std::fs::write(self.folder.join("go"), "").unwrap();
-        self.is_released = true;
-    }
-
-    /// Checks whether the crash point was reached, and if so performs the trap's action.
-    fn tend(&mut self, brokers: &mut [Kedge]) {
-        if self.hit.is_none() && self.was_passed(self.place) {
-            self.hit = Some(Instant::now());
-            match self.deed {
-                Deed::Abort => (self.victims, self.is_released) = (1, true),
-                Deed::Pause => {}
-                Deed::KillBroker(index) => {
-                    brokers[index].kill();
-                    self.victims = 1;
-                    self.release();
-                }
-                Deed::WaitForAbortAt(place) => {
-                    self.arm(place, "abort");
-                    self.victims = 1;
-                }
-            }
-        }
-        if let (Deed::WaitForAbortAt(place), Some(_), false) = (self.deed, self.hit, self.is_released)
-            && self.was_passed(place)
-        {
-            self.release();
-        }
-    }
-}
-
-impl Drop for Trap {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_file(self.folder.join("armed"));
-        let _ = std::fs::write(self.folder.join("go"), "");
     }
 }
 
@@ -344,7 +244,7 @@ fn expect_victim(node: &mut Kedge, trap: &mut Option<Trap>) {
     // A process renames the trap's file to `hit-PLACE` before it aborts, so that file exists by now.
     match trap {
         Some(trap) => {
-            if trap.deed == Deed::Abort {
+            if trap.action == TrapAction::Abort {
                 trap.tend(&mut []);
             }
             assert!(trap.victims > 0, "{} died by itself ({status:?}), trap at {}", node.config.name(), trap.place);

@@ -1,5 +1,5 @@
 //! Test clusters for the real-process tests, the benchmarks and the demos, and the code that judges their results. Most functions panic if
-//! the cluster does not behave as expected. `docs/HACKING.md` explains how to run the tests.
+//! the cluster does not behave as expected. `compat-tests/README.md` explains how to run the tests.
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
 //! [`conductor`] runs one with crashes. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with [`tools`],
@@ -12,8 +12,7 @@
 //! - [`promises`] compares the current interface with `released/promises.txt`, the list of what users may rely on.
 //! - [`benchmark`] turns measurements into ratios.
 //! - [`matrix`] defines and runs the compatibility matrix.
-//! - [`chaos`] plans, runs and checks migrations under random faults.
-//! - [`disk_faults`] damages, fills and freezes the disks of either program.
+//! - [`chaos`] injects network, power and disk faults under a workload, and checks the result. Its schedule is random, or a test's own.
 //! - [`apache_tests`] runs Apache Kafka's own tests.
 
 pub mod apache_move;
@@ -25,8 +24,8 @@ pub mod chaos;
 pub mod cluster;
 pub mod conductor;
 pub mod controller_watch;
+pub mod crash_points;
 pub mod disk;
-pub mod disk_faults;
 pub mod dynamic_quorum;
 pub mod guard;
 pub mod handover;
@@ -164,9 +163,7 @@ impl Kedge {
 
     /// The value of a series (name and labels) of its `/metrics`.
     pub fn metric(&self, series: &str) -> f64 {
-        let page = self.metrics();
-        let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
-        value.unwrap_or_else(|| panic!("no {series} in {page}"))
+        metric_value(&self.metrics(), series)
     }
 
     /// Kills the process with SIGKILL.
@@ -210,6 +207,12 @@ impl Kedge {
         let status = self.process.terminate_and_wait(SOON).unwrap();
         assert!(status.success(), "{} ended with {status}", self.config.name());
     }
+}
+
+/// The value of a series in a page of `/metrics`.
+fn metric_value(page: &str, series: &str) -> f64 {
+    let value = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok());
+    value.unwrap_or_else(|| panic!("no {series} in {page}"))
 }
 
 /// The whole response, with its headers.

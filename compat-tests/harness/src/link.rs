@@ -1,4 +1,4 @@
-//! A TCP link on loopback that a test can delay, or cut while the processes at both ends live.
+//! A TCP link on loopback that delays the bytes between two processes.
 
 use std::{
     io::{Read as _, Write as _},
@@ -13,30 +13,23 @@ use parking_lot::Mutex;
 
 const BUFFER_BYTES: usize = 1 << 20;
 
-/// Forwards connections from [`Self::address`] to one target.
+/// Forwards connections from [`Self::address`] to one target, until it is dropped.
 pub struct Link {
     pub address: String,
-    /// The open connections; none while the link is cut.
-    open: Arc<Mutex<Option<Vec<Arc<TcpStream>>>>>,
+    open: Arc<Mutex<Vec<Arc<TcpStream>>>>,
 }
 
 impl Link {
-    pub fn to(site: &TestSite, target: String) -> Link {
-        Link::with_delay(site, target, Duration::ZERO)
-    }
-
     /// Delays the bytes in each direction.
     pub fn with_delay(site: &TestSite, target: String, delay: Duration) -> Link {
         let link = Link { address: format!("127.0.0.1:{}", site.next_port()), open: Arc::default() };
-        link.heal();
         let listener = TcpListener::bind(&link.address).unwrap();
         let open = Arc::downgrade(&link.open);
         thread::spawn(move || {
             for client in listener.incoming().flatten().map(Arc::new) {
                 let Some(open) = open.upgrade() else { return };
-                if let Some(open) = open.lock().as_mut()
-                    && let Ok(server) = TcpStream::connect(&target).map(Arc::new)
-                {
+                let mut open = open.lock();
+                if let Ok(server) = TcpStream::connect(&target).map(Arc::new) {
                     forward(client.clone(), server.clone(), delay);
                     forward(server.clone(), client.clone(), delay);
                     open.extend([client, server]);
@@ -45,24 +38,14 @@ impl Link {
         });
         link
     }
-
-    /// Closes every connection. New connections are closed at once, until [`Self::heal`].
-    pub fn cut(&self) {
-        for stream in self.open.lock().take().into_iter().flatten() {
-            let _ = stream.shutdown(Shutdown::Both);
-        }
-    }
-
-    pub fn heal(&self) {
-        self.open.lock().get_or_insert_default();
-    }
 }
 
 impl Drop for Link {
     fn drop(&mut self) {
-        self.cut();
+        for stream in std::mem::take(&mut self.open).lock().iter() {
+            let _ = stream.shutdown(Shutdown::Both);
+        }
         // Wakes the accepting thread after the last strong reference is gone, so that it frees the port.
-        self.open = Arc::default();
         let _ = TcpStream::connect(&self.address);
     }
 }

@@ -4,17 +4,14 @@ use std::net::Ipv4Addr;
 
 use kedge_real_parts::{Host, HostNetwork, KafkaConfig, LinkFault};
 
-use super::cluster::{FIRST_CONTROLLER_ID, Shape, node_id};
+use super::cluster::{FIRST_CONTROLLER_ID, node_id};
 
-/// The nodes that a [`Network`] has hosts for.
-pub const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 /// Hosts are identified by node ID. Negative IDs are for the hosts without a Kafka node.
 pub const CLIENTS: i32 = -1;
-pub const ZOOKEEPER: i32 = -2;
 /// The hosts of an ensemble of three.
-pub const ZOOKEEPER_SERVERS: [i32; 3] = [ZOOKEEPER, -3, -4];
+pub const ZOOKEEPER_SERVERS: [i32; 3] = [-2, -3, -4];
 pub const BROKERS: [i32; 3] = [1, 2, 3];
-pub const VOTERS: [i32; 3] = [FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + 1, FIRST_CONTROLLER_ID + 2];
+const VOTERS: [i32; 3] = [FIRST_CONTROLLER_ID, FIRST_CONTROLLER_ID + 1, FIRST_CONTROLLER_ID + 2];
 /// A controller that joins a dynamic quorum.
 pub const NEW_VOTER: i32 = FIRST_CONTROLLER_ID + 3;
 
@@ -28,11 +25,20 @@ pub struct Network {
 
 impl Network {
     pub fn create(name: &str) -> Network {
+        Network::with_hosts(|hosts| HostNetwork::create(name, hosts).unwrap())
+    }
+
+    /// Every host has the loopback address. This needs no permission, but no link can be broken.
+    pub fn loopback() -> Network {
+        Network::with_hosts(|hosts| HostNetwork::on_loopback(hosts, "the test has not asked for them".to_owned()))
+    }
+
+    fn with_hosts(create: impl FnOnce(&[(&str, Ipv4Addr)]) -> HostNetwork) -> Network {
         let ids = [&[CLIENTS, NEW_VOTER][..], &ZOOKEEPER_SERVERS, &BROKERS, &VOTERS].concat();
         let names: Vec<String> = ids.iter().map(|id| format!("host{id}")).collect();
         let hosts: Vec<_> =
             names.iter().zip(1..).map(|(name, n)| (name.as_str(), Ipv4Addr::new(192, 168, 56, n))).collect();
-        Network { hosts: HostNetwork::create(name, &hosts).unwrap(), ids }
+        Network { hosts: create(&hosts), ids }
     }
 
     pub fn host(&self, id: i32) -> Host {

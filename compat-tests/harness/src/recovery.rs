@@ -3,10 +3,12 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
-use kedge_real_parts::{Host, KafkaConfig};
+use kedge_protocol::batch::BatchIter;
+use kedge_real_parts::{KafkaConfig, TestSite};
 
 use super::{
     Kedge, SOON,
@@ -32,26 +34,37 @@ pub fn segment(config: &KafkaConfig, topic: &str, partition: i32) -> Option<Path
     config.log_dirs().map(|log_dir| log_dir.join(&file)).find(|path| path.exists())
 }
 
-/// Starts a producer and a group. Returns when every broker leads a partition and records are acknowledged.
-pub fn start_load(cluster: &Cluster) -> Load {
-    start_load_on(cluster, &Host::loopback())
+/// Flips a bit in one byte of a segment's batch, without touching the rest of the file.
+pub fn flip(path: &Path, batch_index: usize, byte: u64) {
+    let bytes = fs::read(path).unwrap();
+    let position = BatchIter::new(&bytes).nth(batch_index).unwrap().unwrap().position as u64 + byte;
+    fs::File::options()
+        .write(true)
+        .open(path)
+        .unwrap()
+        .write_all_at(&[bytes[position as usize] ^ 1], position)
+        .unwrap();
 }
 
-/// As [`start_load`], with the clients on that host.
-pub fn start_load_on(cluster: &Cluster, host: &Host) -> Load {
-    let bootstrap = cluster.bootstrap();
-    create_in_sync(&bootstrap, TOPIC, (PARTITIONS, cluster.brokers.len() as i16), &[]);
-    wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
-    let mut load = Load::new(&cluster.site, &bootstrap, &[TOPIC.to_owned()]).on(host);
+/// Starts a producer and a group. Returns when every broker leads a partition and records are acknowledged.
+pub fn start_load(cluster: &Cluster) -> Load {
+    start_load_at(&cluster.site, &cluster.bootstrap())
+}
+
+/// As [`start_load`]. `bootstrap` has the addresses of all brokers.
+pub fn start_load_at(site: &TestSite, bootstrap: &str) -> Load {
+    create_in_sync(bootstrap, TOPIC, (PARTITIONS, bootstrap.split(',').count() as i16), &[]);
+    wait_for_preferred_leaders(bootstrap, TOPIC, SOON);
+    let mut load = Load::new(site, bootstrap, &[TOPIC.to_owned()]);
     load.add_producer(Library::Librdkafka, 200);
     load.add_group(Library::Librdkafka, "oracle", 2);
     load.wait_for_more(600, SOON);
     load
 }
 
-/// Writes some records to a topic from that host. The returned load knows which were acknowledged.
-pub fn produce(cluster: &Cluster, host: &Host, topic: &str) -> Load {
-    write_records(Load::separate(&cluster.site, &cluster.bootstrap(), topic).on(host))
+/// Writes some records to a topic. The returned load knows which were acknowledged.
+pub fn produce(cluster: &Cluster, topic: &str) -> Load {
+    write_records(Load::separate(&cluster.site, &cluster.bootstrap(), topic))
 }
 
 /// Runs a producer of this load until some records are acknowledged.

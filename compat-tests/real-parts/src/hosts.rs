@@ -63,14 +63,7 @@ impl HostNetwork {
         };
         if let Err(reason) = built {
             network.remove();
-            network.refused = Some(reason);
-            let local = |(name, _): &(&str, Ipv4Addr)| Host {
-                name: (*name).to_owned(),
-                address: Ipv4Addr::LOCALHOST,
-                namespace: None,
-            };
-            network.hosts = hosts.iter().map(local).collect();
-            return Ok(network);
+            return Ok(HostNetwork::on_loopback(hosts, reason));
         }
         let list: String = hosts.iter().map(|(name, address)| format!("{address} {name}\n")).collect();
         for host in &network.hosts {
@@ -81,6 +74,12 @@ impl HostNetwork {
             std::fs::write(&file, format!("127.0.0.1 localhost\n{list}")).map_err(io(&file))?;
         }
         Ok(network)
+    }
+
+    /// Hosts of these names that all have the loopback address. [`Self::refused`] returns `reason`.
+    pub fn on_loopback(hosts: &[(&str, Ipv4Addr)], reason: String) -> HostNetwork {
+        let hosts = hosts.iter().map(|(name, _)| Host { name: (*name).to_owned(), ..Host::loopback() }).collect();
+        HostNetwork { hosts, namespaces: Vec::new(), refused: Some(reason) }
     }
 
     /// Why there are no namespaces, if there are none.

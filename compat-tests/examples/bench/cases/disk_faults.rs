@@ -2,7 +2,10 @@
 
 use kedge_harness::{
     benchmark::{Figure, System},
-    disk_faults::{self, Tally},
+    chaos::{
+        comparisons::{self, Tally},
+        fixed::FixedSchedule,
+    },
 };
 
 use super::{Case, Measure, Subject};
@@ -17,28 +20,32 @@ const fn case(name: &'static str, measure: fn(&Subject) -> Vec<Figure>) -> Case 
     Case { name, rounds: 1, systems: System::ALL, measure: Measure::Anew(measure) }
 }
 
+fn cluster(subject: &Subject) -> FixedSchedule {
+    comparisons::cluster(&subject.site, subject.program()).without_workload()
+}
+
 fn intact(when: &str, tally: Tally) -> Figure {
     let percent = 100.0 * tally.intact as f64 / tally.total() as f64;
     Figure::more(format!("{when}: acknowledged records that are served intact, %"), percent)
 }
 
 fn damaged_leader(subject: &Subject) -> Vec<Figure> {
-    let (at_first, in_the_end) = disk_faults::damaged_running_leader(&subject.site, subject.program());
+    let (at_first, in_the_end) = comparisons::damaged_running_leader(cluster(subject));
     vec![intact("a bit flips on the running leader", at_first), intact("after a scrub, if there is one", in_the_end)]
 }
 
 fn damaged_last_replica(subject: &Subject) -> Vec<Figure> {
-    let tally = disk_faults::damaged_last_in_sync_replica(&subject.site, subject.program());
+    let tally = comparisons::damaged_last_in_sync_replica(cluster(subject));
     vec![intact("the last in-sync replica is killed, and has a flipped bit", tally)]
 }
 
 fn damaged_replicas(subject: &Subject) -> Vec<Figure> {
-    let tally = disk_faults::every_replica_damaged(&subject.site, subject.program());
+    let tally = comparisons::every_replica_damaged(cluster(subject));
     vec![intact("all brokers are killed, and each has a flipped bit", tally)]
 }
 
 fn full_disks(subject: &Subject) -> Vec<Figure> {
-    let Some(observed) = disk_faults::full_disks(&subject.site, subject.program()) else { return Vec::new() };
+    let Some(observed) = comparisons::full_disks(cluster(subject)) else { return Vec::new() };
     let mut figures = vec![
         Figure::more("brokers that still run when the three disks are full", observed.running_brokers as f64),
         intact("while they are full", observed.while_full),
@@ -50,7 +57,7 @@ fn full_disks(subject: &Subject) -> Vec<Figure> {
 }
 
 fn hung_disk(subject: &Subject) -> Vec<Figure> {
-    let Some(mut partitions) = disk_faults::hung_log_directory(&subject.site, subject.program()) else {
+    let Some(mut partitions) = comparisons::hung_log_directory(cluster(subject)) else {
         return Vec::new();
     };
     partitions.sort_by_key(|partition| (!partition.is_led, !partition.is_hung));

@@ -17,7 +17,6 @@ use super::{
     history::{History, NOT_IDEMPOTENT_PRODUCER},
     nodes::Nodes,
     scenario::{LaterStep, Route},
-    schedule::Schedule,
     security::Secrets,
 };
 use crate::{
@@ -68,8 +67,8 @@ pub(super) struct Clients {
 
 impl Clients {
     /// Creates the topics, and returns when every client has had a success.
-    pub(super) fn start(nodes: &Nodes, schedule: &Schedule, plant: Option<Plant>) -> Clients {
-        let history = create_topics(nodes, SEGMENT_TIME_MIN.max(schedule.duration / SEGMENTS_MAX));
+    pub(super) fn start(nodes: &Nodes, seed: u64, segment_time: Duration, plant: Option<Plant>) -> Clients {
+        let history = create_topics(nodes, segment_time);
         let (site, host, bootstrap) = (&nodes.commands.site, &nodes.commands.host, &nodes.commands.bootstrap);
         let files = ["java.history", LIBRDKAFKA_HISTORY].map(|name| site.directory().join(name));
 
@@ -86,7 +85,7 @@ impl Clients {
         let arguments = [
             client_file.to_str().unwrap(),
             files[0].to_str().unwrap(),
-            &schedule.seed.to_string(),
+            &seed.to_string(),
             isolation_level,
             &PARTITIONS.to_string(),
             TRANSACTIONAL_TOPIC,
@@ -147,8 +146,17 @@ impl Clients {
     ) -> Checked<T> {
         self.command("pause", deadline.saturating_duration_since(Instant::now()))?;
         let result = inspect(self.history());
-        self.command("resume", SOON)?;
+        self.resume_metadata_writes()?;
         result
+    }
+
+    /// Returns when no metadata write is in flight.
+    pub(super) fn pause_metadata_writes(&mut self) -> Checked<()> {
+        self.command("pause", SOON)
+    }
+
+    pub(super) fn resume_metadata_writes(&mut self) -> Checked<()> {
+        self.command("resume", SOON)
     }
 
     /// From now on, only topics with a replica on every broker are deleted.
@@ -199,6 +207,11 @@ impl Clients {
     }
 }
 
+/// The `segment.ms` of the clients' topics in a random run of this duration.
+pub(super) fn segment_time(duration: Duration) -> Duration {
+    SEGMENT_TIME_MIN.max(duration / SEGMENTS_MAX)
+}
+
 /// The consumer groups that read a topic.
 pub(super) fn groups_of(topic: &str) -> &'static [&'static str] {
     match topic {
@@ -226,8 +239,10 @@ fn start_librdkafka(nodes: &Nodes) -> (ManagedProcess, ChildStdin) {
 fn create_topics(nodes: &Nodes, segment_time: Duration) -> History {
     let segment_ms = segment_time.as_millis().to_string();
     let (bootstrap, broker_ids) = (nodes.bootstrap(), nodes.broker_ids());
+    // A fixed schedule may give the brokers a short default retention.
+    let configs = [("segment.ms", segment_ms.as_str()), ("retention.ms", "-1")];
     for topic in [TOPIC, TRANSACTIONAL_TOPIC, PROBE_TOPIC] {
-        create_in_sync(&bootstrap, topic, (PARTITIONS, broker_ids.len() as i16), &[("segment.ms", &segment_ms)]);
+        create_in_sync(&bootstrap, topic, (PARTITIONS, broker_ids.len() as i16), &configs);
     }
     create_on_brokers(&bootstrap, UNCHANGED_TOPIC, &broker_ids, &[("max.message.bytes", UNCHANGED_LIMIT)]);
     let replicas = broker_ids.iter().map(i32::to_string).collect::<Vec<_>>().join("+");

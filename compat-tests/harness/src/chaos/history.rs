@@ -82,6 +82,9 @@ pub struct History {
     counters: BTreeMap<String, usize>,
 }
 
+/// The name of each producer's counter in [`History::progress`] begins with this.
+pub const RECORDS_OF: &str = "records of ";
+
 /// A line that is no report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownLine(pub String);
@@ -145,7 +148,7 @@ impl History {
 
     /// Adds a record that was acknowledged.
     pub fn acknowledge(&mut self, observation: Observation) {
-        self.count(format!("records of {}", observation.record.producer));
+        self.count(format!("{RECORDS_OF}{}", observation.record.producer));
         self.acknowledged.push(observation);
     }
 

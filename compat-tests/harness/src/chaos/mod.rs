@@ -1,6 +1,10 @@
-//! Migrations under random faults, for `cargo xtask chaos` and for `chaos.rs` and `long_chaos.rs` in `tests/real/faults`.
+//! Network, power and disk faults on real processes, under a workload whose results are checked. `README.md` in this directory describes
+//! the workload and the checks, and how to add a test or a kind of fault.
 //!
-//! The public modules are pure. A [`scenario`] says which cluster takes which route under which faults, and the fixed [`set`] of scenarios
+//! There are two kinds of run. In a [`fixed`] schedule, a test names each fault itself, and the [`comparisons`] with Apache Kafka are such
+//! schedules. A random run, as in `cargo xtask chaos`, migrates a cluster under faults that a seed chooses.
+//!
+//! The other public modules are pure. A [`scenario`] says which cluster takes which route under which faults, and the fixed [`set`] of scenarios
 //! covers every pair of values. The [`schedule`] has the tasks of one run, among them the operator's [`command`]s. The clients record a
 //! [`history`], on which the [`checks`] work, and the [`summary`] has the result.
 //!
@@ -20,8 +24,10 @@ mod clients;
 mod clock;
 pub mod command;
 mod commands;
+pub mod comparisons;
 mod damage;
 mod elections;
+pub mod fixed;
 pub mod history;
 mod inspect;
 mod log_loss;
@@ -90,7 +96,10 @@ pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result
     log(site, &schedule.to_string());
     // Only the clients' host reaches the nodes. Threads that this one starts are on that host too.
     let summary = network.host(CLIENTS).run(|| match Nodes::start(site, &network, schedule) {
-        Ok(nodes) => Run::new(nodes, schedule, plant).carry_out(schedule, plant),
+        Ok(nodes) => {
+            let clients = Clients::start(&nodes, schedule.seed, clients::segment_time(schedule.duration), plant);
+            Run::new(nodes, clients, State::first(&schedule.scenario)).carry_out(schedule, plant)
+        }
         Err(anomalies) => Summary { anomalies, ..Summary::default() },
     });
     let summary = summary.unwrap();
@@ -111,22 +120,14 @@ struct Run<'a> {
 }
 
 impl<'a> Run<'a> {
-    fn new(nodes: Nodes<'a>, schedule: &Schedule, plant: Option<Plant>) -> Run<'a> {
-        Run {
-            clients: Clients::start(&nodes, schedule, plant),
-            nodes,
-            state: State::first(&schedule.scenario),
-            operator: None,
-            active_controllers: BTreeSet::new(),
-            summary: Summary::default(),
-        }
+    fn new(nodes: Nodes<'a>, clients: Clients, state: State) -> Run<'a> {
+        Run { nodes, clients, state, operator: None, active_controllers: BTreeSet::new(), summary: Summary::default() }
     }
 
     fn carry_out(mut self, schedule: &Schedule, plant: Option<Plant>) -> Summary {
         let result = self.run_tasks(schedule, plant);
         self.stop_operator();
         self.summary.anomalies.extend(result.err().into_iter().flatten());
-        self.say("the clients stop, and read every partition and committed offset");
         self.check_at_the_end();
         self.summary
     }
@@ -162,7 +163,7 @@ impl<'a> Run<'a> {
             Work::LoseBroker => self.lose_broker(seed)?,
             Work::StopBrokers => self.stop_brokers()?,
             Work::StartOldBrokers => self.start_old_brokers()?,
-            Work::StopZooKeeper => self.nodes.zookeeper.stop_all().unwrap(),
+            Work::StopZooKeeper => self.nodes.zookeeper().stop_all().unwrap(),
             Work::StartNewController => {
                 self.nodes.commands.voter_to_remove = self.nodes.active_controller(*state).map_err(not_recovered)?;
                 self.nodes.start_new_controller()?;
@@ -175,10 +176,9 @@ impl<'a> Run<'a> {
         let roles = self.nodes.assign_roles(state_before);
         self.say(&format!("  {roles}"));
         // Stopped brokers cannot say which records may be damaged.
-        let damages_records = steps.iter().any(Step::damages_records) && state_before != State::Stopped;
+        let damages_records = steps.iter().any(|step| step.action.damages_records()) && state_before != State::Stopped;
         if damages_records {
-            let targets = damage::targets(&self.nodes.bootstrap(), seed);
-            self.nodes.damage_targets = targets.map_err(|error| not_recovered(error.to_string()))?;
+            self.nodes.choose_damage_targets(seed)?;
         }
         let is_harmless = !steps.is_empty() && steps.iter().all(|step| matches!(step.action, Action::SetClock(..)));
         let view_before = is_harmless.then(|| self.first_view()).transpose()?;
@@ -218,8 +218,7 @@ impl<'a> Run<'a> {
             self.clients.allow_deletions()?;
         }
         if damages_records {
-            self.nodes.commands.scrub()?;
-            self.summary.count_checked("scrubs that left no damage", 1);
+            self.check_scrub()?;
         }
         if let Some(command) = command {
             self.follow_conversion(command);

@@ -7,8 +7,8 @@ use kedge_real_parts::{KafkaConfig, LinkFault, ManagedProcess, ZooKeeperEnsemble
 use super::{
     Checked,
     commands::Commands,
-    damage::Target,
-    log,
+    damage::{self, Target},
+    log, not_recovered,
     scenario::Scenario,
     schedule::{Action, Cut, Node, State},
     security::Secrets,
@@ -23,7 +23,8 @@ use crate::{
 pub(super) struct Nodes<'a> {
     pub(super) scenario: Scenario,
     pub(super) network: &'a Network,
-    pub(super) zookeeper: ZooKeeperEnsemble,
+    /// `None` if the cluster was created in KRaft mode.
+    pub(super) zookeeper: Option<ZooKeeperEnsemble>,
     /// The brokers, and then the nodes that are only controllers.
     pub(super) servers: Vec<Server>,
     /// Each broker's configuration with the migration settings.
@@ -53,6 +54,10 @@ impl Nodes<'_> {
         self.servers.iter_mut().find(|server| server.id == id).unwrap()
     }
 
+    pub(super) fn zookeeper(&mut self) -> &mut ZooKeeperEnsemble {
+        self.zookeeper.as_mut().expect("the schedule names ZooKeeper only if the cluster has one")
+    }
+
     /// The brokers' plaintext listeners.
     pub(super) fn bootstrap(&self) -> String {
         self.brokers().iter().map(|broker| broker.config().bootstrap()).collect::<Vec<_>>().join(",")
@@ -71,13 +76,15 @@ impl Nodes<'_> {
         let has_quorum = !matches!(state, State::ZooKeeper | State::Stopped);
         let quorum_leader = has_quorum.then(|| self.commands.quorum().ok()).flatten().map(|quorum| quorum.leader_id);
         let on_zookeeper = state.is_on_zookeeper().then(|| self.active_controller(state).ok()).flatten();
-        let zookeeper_leader = self.zookeeper.leader_index().map(|index| ZOOKEEPER_SERVERS[index]);
+        let zookeeper = self.zookeeper.as_ref();
+        let zookeeper_leader =
+            zookeeper.and_then(ZooKeeperEnsemble::leader_index).map(|index| ZOOKEEPER_SERVERS[index]);
         let leaders = [quorum_leader, on_zookeeper, zookeeper_leader];
         let controllers: Vec<i32> = self.servers[self.scenario.brokers..].iter().map(|server| server.id).collect();
         let groups = [
             (Node::Broker as fn(usize) -> Node, self.broker_ids()),
             (Node::Controller, controllers),
-            (Node::ZooKeeper, ZOOKEEPER_SERVERS[..self.zookeeper.n_servers()].to_vec()),
+            (Node::ZooKeeper, ZOOKEEPER_SERVERS[..zookeeper.map_or(0, ZooKeeperEnsemble::n_servers)].to_vec()),
         ];
         self.roles.clear();
         for (role, mut ids) in groups {
@@ -85,6 +92,10 @@ impl Nodes<'_> {
             ids.rotate_left(first.unwrap_or(0));
             self.roles.extend((0..).map(role).zip(ids));
         }
+        self.describe_roles()
+    }
+
+    pub(super) fn describe_roles(&self) -> String {
         let role =
             |(node, id): (&Node, &i32)| format!("{node} is {}", zookeeper_index(*id).map_or(*id, |it| it as i32 + 1));
         self.roles.iter().map(role).collect::<Vec<_>>().join(", ")
@@ -94,15 +105,28 @@ impl Nodes<'_> {
     pub(super) fn apply(&mut self, action: &Action) -> Checked<Option<&'static str>> {
         // A fault would hide that its target has exited.
         self.supervise()?;
+        self.inject(action)
+    }
+
+    /// As [`Self::apply`], but other nodes may have exited.
+    pub(super) fn inject(&mut self, action: &Action) -> Checked<Option<&'static str>> {
         match *action {
             Action::Partition(cut, node, ref peers) => peers.iter().for_each(|peer| self.break_link(cut, node, *peer)),
             Action::Heal => self.network.hosts.heal(),
             Action::Pause(node) => self.process(node).pause(),
             Action::Resume(node) => self.process(node).resume(),
             Action::Kill(node) => match zookeeper_index(self.roles[&node]) {
-                Some(index) => self.zookeeper.kill_server(index),
+                Some(index) => self.zookeeper().kill_server(index),
                 None => self.server_of(node).kill(),
             },
+            Action::Stop(node) => match zookeeper_index(self.roles[&node]) {
+                Some(index) => self.zookeeper().stop_server(index).unwrap(),
+                None => self.server_of(node).stop()?,
+            },
+            Action::ReplaceDisks(node) => {
+                let cluster_id = self.commands.cluster_id.clone();
+                self.server_of(node).replace_disks(&cluster_id);
+            }
             Action::CutPower(node) => {
                 if !self.server_of(node).cut_power() {
                     return Ok(Action::Kill(node).kind());
@@ -118,7 +142,7 @@ impl Nodes<'_> {
             Action::FreezeDisk(node) => return Ok(action.kind().filter(|_| self.server_of(node).freeze_disk())),
             Action::RestoreDisks(node) => self.server_of(node).restore_disks(),
             Action::Start(node) => match zookeeper_index(self.roles[&node]) {
-                Some(index) => self.zookeeper.respawn_server(index).unwrap(),
+                Some(index) => self.zookeeper().respawn_server(index).unwrap(),
                 None => self.server_of(node).start(),
             },
             Action::Restart(node) => {
@@ -143,6 +167,13 @@ impl Nodes<'_> {
     /// Fails if a node has exited that is meant to be running.
     pub(super) fn supervise(&mut self) -> Checked<()> {
         super::require_none(self.servers.iter_mut().filter_map(|server| server.supervise().err()).flatten().collect())
+    }
+
+    /// Asks the cluster, which has to be healthy, which records the next [`Action::Damage`] may hit.
+    pub(super) fn choose_damage_targets(&mut self, seed: u64) -> Checked<()> {
+        let targets = damage::targets(&self.bootstrap(), seed);
+        self.damage_targets = targets.map_err(|error| not_recovered(error.to_string()))?;
+        Ok(())
     }
 
     /// Returns whether there were records to damage.
@@ -177,17 +208,17 @@ impl Nodes<'_> {
             self.servers.iter().filter(|it| it.id == id).flat_map(|it| it.config().properties().get("listeners"));
         let mut addresses: Vec<String> = listeners.flat_map(|it| it.split(',')).map(str::to_owned).collect();
         addresses.extend(self.commands.voters.iter().filter(|(voter, _)| *voter == id).map(|(_, it)| it.clone()));
-        addresses.extend(zookeeper_index(id).map(|index| self.zookeeper.server_address(index)));
+        addresses.extend(zookeeper_index(id).zip(self.zookeeper.as_ref()).map(|(index, it)| it.server_address(index)));
         addresses.iter().map(|address| address.rsplit_once(':').unwrap().1.parse().unwrap()).collect()
     }
 
-    fn server_of(&mut self, node: Node) -> &mut Server {
+    pub(super) fn server_of(&mut self, node: Node) -> &mut Server {
         self.server(self.roles[&node])
     }
 
     fn process(&mut self, node: Node) -> &mut ManagedProcess {
         match zookeeper_index(self.roles[&node]) {
-            Some(index) => self.zookeeper.server_process(index).unwrap(),
+            Some(index) => self.zookeeper().server_process(index).unwrap(),
             None => self.server_of(node).process(),
         }
     }

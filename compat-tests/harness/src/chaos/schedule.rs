@@ -66,6 +66,10 @@ pub enum Action {
     Resume(Node),
     /// SIGKILL.
     Kill(Node),
+    /// SIGTERM, and a wait until the process has exited.
+    Stop(Node),
+    /// SIGKILL, and the node gets empty log directories. In KRaft mode, they are formatted.
+    ReplaceDisks(Node),
     /// SIGKILL, and the broker's disks lose what was not synced.
     CutPower(Node),
     /// SIGKILL, and the directories of the broker's partitions are deleted. Its metadata log stays.
@@ -82,7 +86,7 @@ pub enum Action {
     FreezeDisk(Node),
     /// Ends [`Self::FillDisks`] and [`Self::FreezeDisk`].
     RestoreDisks(Node),
-    /// Starts a node that was killed.
+    /// Starts a node that was killed or stopped, without waiting until it is ready.
     Start(Node),
     /// A step of a rolling restart: SIGTERM, a new process, and a wait until it is ready.
     Restart(Node),
@@ -162,6 +166,8 @@ pub enum State {
     Stopped,
     /// In KRaft mode, after an offline conversion.
     Converted,
+    /// Created in KRaft mode. Only fixed schedules have this state.
+    KRaft,
     /// A voter is released, and still runs Kedge.
     Released,
     /// One voter runs Apache Kafka, and Kedge leads.
@@ -245,13 +251,6 @@ impl Work {
     }
 }
 
-impl Step {
-    /// Whether its action can leave damage that only a scrub finds.
-    pub fn damages_records(&self) -> bool {
-        matches!(self.action, Action::Damage(..) | Action::HarmFiles(..))
-    }
-}
-
 impl State {
     /// The state in which a run begins.
     pub fn first(scenario: &Scenario) -> State {
@@ -275,6 +274,11 @@ impl State {
 }
 
 impl Action {
+    /// Whether it can leave damage that only a scrub finds.
+    pub fn damages_records(&self) -> bool {
+        matches!(self, Action::Damage(..) | Action::HarmFiles(..))
+    }
+
     /// The name under which a summary counts it. Actions that end a fault have none.
     pub fn kind(&self) -> Option<&'static str> {
         match self {
@@ -283,6 +287,8 @@ impl Action {
             Action::Partition(Cut::Inbound | Cut::Outbound, ..) => Some("one-way partitions"),
             Action::Pause(_) => Some("pauses"),
             Action::Kill(_) => Some("kills"),
+            Action::Stop(_) => Some("clean shutdowns"),
+            Action::ReplaceDisks(_) => Some("replaced disks"),
             Action::CutPower(_) => Some("power losses"),
             Action::EraseLogs(_) => Some("losses of all logs of a broker"),
             Action::ShortenLogs(_) => Some("losses of the ends of a broker's logs"),
@@ -331,6 +337,8 @@ impl fmt::Display for Action {
             Action::Pause(node) => write!(f, "pause {node}"),
             Action::Resume(node) => write!(f, "resume {node}"),
             Action::Kill(node) => write!(f, "kill {node}"),
+            Action::Stop(node) => write!(f, "stop {node}"),
+            Action::ReplaceDisks(node) => write!(f, "kill {node} and replace its disks"),
             Action::CutPower(node) => write!(f, "cut the power of {node}"),
             Action::EraseLogs(node) => write!(f, "kill {node} and erase its logs"),
             Action::ShortenLogs(node) => write!(f, "kill {node} and shorten its logs"),

@@ -18,7 +18,7 @@ use super::{
     clock::Clock,
     scenario::{LaterStep, Scenario},
 };
-use crate::{SOON, cluster::node_id, disk::disk_at_or_skip};
+use crate::{Kedge, SOON, cluster::node_id, disk::disk_at_or_skip};
 
 /// Apache Kafka exits with this if the ZooKeeper session of its killed predecessor has not expired yet.
 const STILL_REGISTERED: &str = "NodeExistsException";
@@ -74,7 +74,7 @@ pub(super) struct Server {
     site: TestSite,
     /// `None` while it is meant to be down.
     process: Option<ManagedProcess>,
-    /// Empty for a controller, and where loop devices are not permitted.
+    /// Empty without [`Self::on_disks`], and where loop devices are not permitted.
     disks: Vec<Disk>,
     freeze: Option<Freeze>,
     clock: Option<Clock>,
@@ -86,18 +86,40 @@ impl Server {
     /// Starts nothing.
     pub(super) fn new(site: &TestSite, setup: Setup, has_own_clock: bool) -> Server {
         let config = &setup.config;
-        let log_dirs = config.log_dirs().filter(|_| !is_only_controller(config));
         Server {
             id: node_id(config),
             former: Vec::new(),
             changed_at: None,
             site: site.clone(),
             process: None,
-            disks: log_dirs.filter_map(|path| disk_at_or_skip(site, config, path)).collect(),
+            disks: Vec::new(),
             freeze: None,
             earlier: Default::default(),
             clock: has_own_clock.then(|| Clock::create(config.log_dir().with_file_name("clock"))),
             setup,
+        }
+    }
+
+    /// Puts each log directory on a disk that can lose power, be full or hang.
+    pub(super) fn on_disks(mut self) -> Server {
+        let config = &self.setup.config;
+        self.disks = config.log_dirs().filter_map(|path| disk_at_or_skip(&self.site, config, path)).collect();
+        self
+    }
+
+    pub(super) fn has_disks(&self) -> bool {
+        !self.disks.is_empty()
+    }
+
+    /// Formats the log directories, if the node is in KRaft mode.
+    pub(super) fn format(&self, cluster_id: &str) {
+        let Setup { program, config } = &self.setup;
+        if config.properties().get("process.roles").is_none() {
+            return;
+        }
+        match program {
+            Program::Apache(version) => drop(config.clone().with_version(*version).format_storage(cluster_id).unwrap()),
+            _ => Kedge::format(&self.site, config, cluster_id, &[]),
         }
     }
 
@@ -148,6 +170,7 @@ impl Server {
         self.kill();
         let process = match program {
             Program::Apache(version) => config.clone().with_version(*version).spawn().unwrap(),
+            Program::Kedge if self.clock.is_none() => KedgeProcess::start_server(&self.site, config).unwrap(),
             _ => {
                 let mut command = Command::new(program.kedge());
                 command.arg("server").arg(config.write().unwrap());
@@ -222,7 +245,16 @@ impl Server {
         self.disks.iter_mut().for_each(|disk| disk.cut_power().unwrap());
         // The end of an earlier full disk was not synced, so the power loss may have undone it.
         self.restore_disks();
-        !self.disks.is_empty()
+        self.has_disks()
+    }
+
+    pub(super) fn replace_disks(&mut self, cluster_id: &str) {
+        self.kill();
+        for entry in self.config().log_dirs().flat_map(|log_dir| fs::read_dir(log_dir).unwrap()) {
+            let path = entry.unwrap().path();
+            if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }.unwrap();
+        }
+        self.format(cluster_id);
     }
 
     pub(super) fn erase_logs(&mut self) {
@@ -286,7 +318,7 @@ impl Server {
     /// Returns whether it has such disks.
     pub(super) fn fill_disks(&self, sixteenths_left: u64) -> bool {
         self.disks.iter().for_each(|disk| disk.leave_free(RESERVE_SHARE * sixteenths_left as f64 / 16.0).unwrap());
-        !self.disks.is_empty()
+        self.has_disks()
     }
 
     /// Returns whether it has such a disk.

@@ -28,7 +28,7 @@ const CONTROLLER_PORT: u16 = 9093;
 const OLD_BROKER: Program = Program::Apache(ClassPath::Kafka2_8_2);
 
 /// The settings with which `docs/durability.md` promises no loss, and timeouts that a fault of ten seconds exceeds.
-fn settings(scenario: &Scenario) -> Properties {
+pub(super) fn settings(scenario: &Scenario) -> Properties {
     let min_isr = scenario.brokers.min(2);
     let settings = Properties::new()
         .with("min.insync.replicas", min_isr)
@@ -84,7 +84,7 @@ impl<'a> Nodes<'a> {
         let mut nodes = Nodes {
             scenario,
             network,
-            zookeeper: configs.zookeeper.unwrap(),
+            zookeeper: configs.zookeeper,
             servers,
             migration_configs: configs.brokers,
             commands,
@@ -108,7 +108,7 @@ impl<'a> Nodes<'a> {
         self.brokers_mut().for_each(Server::start);
         self.brokers_mut().try_for_each(Server::wait_until_started)?;
         let bootstrap = self.bootstrap();
-        self.commands.cluster_id = wait_for("the cluster ID", || all_topics(&bootstrap).ok()?.cluster_id);
+        self.commands.cluster_id = cluster_id_of(&bootstrap);
         if let Some(principal) = self.secrets.as_ref().map(Secrets::workload_principal) {
             let rights = "--operation All --cluster --topic * --group * --transactional-id *";
             self.commands.must_succeed(&format!(
@@ -160,7 +160,12 @@ impl<'a> Nodes<'a> {
     }
 }
 
-fn start_zookeeper(
+/// In ZooKeeper mode, the first broker chooses the ID.
+pub(super) fn cluster_id_of(bootstrap: &str) -> String {
+    wait_for("the cluster ID", || all_topics(bootstrap).ok()?.cluster_id)
+}
+
+pub(super) fn start_zookeeper(
     site: &TestSite,
     network: &Network,
     scenario: &Scenario,
@@ -212,11 +217,11 @@ fn first_broker(site: &TestSite, config: &KafkaConfig, scenario: &Scenario) -> S
     } else {
         Setup { program: Program::Kedge, config: kedge_config }
     };
-    Server::new(site, setup, scenario.faults == Faults::Clock)
+    Server::new(site, setup, scenario.faults == Faults::Clock).on_disks()
 }
 
 /// The cluster ID is not known yet.
-fn commands(
+pub(super) fn commands(
     site: &TestSite,
     network: &Network,
     scenario: &Scenario,

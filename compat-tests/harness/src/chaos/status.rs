@@ -13,7 +13,7 @@ const SUGGESTION_DEADLINE: Duration = Duration::from_secs(20);
 /// Whether the cluster has settled in this state. The error says what is missing.
 pub(super) fn is_in(commands: &Commands, state: State) -> Result<(), String> {
     let next_step = match state {
-        State::ZooKeeper | State::Stopped => return Ok(()),
+        State::ZooKeeper | State::KRaft | State::Stopped => return Ok(()),
         State::ApacheAlone => return commands.quorum().map(drop),
         State::Prepared | State::Dual | State::Final | State::Converted => {
             return migration_is_in(&commands.json("migrate status")?, state);

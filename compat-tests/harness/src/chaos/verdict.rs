@@ -88,23 +88,20 @@ impl Run<'_> {
         require_none(checks::undisturbed(before, &self.first_view()?, &DATA_TOPICS))
     }
 
+    pub(super) fn check_scrub(&mut self) -> Checked<()> {
+        self.nodes.commands.scrub()?;
+        self.summary.count_checked("scrubs that left no damage", 1);
+        Ok(())
+    }
+
     pub(super) fn check_at_the_end(&mut self) {
+        self.say("the clients stop, and read every partition and committed offset");
         self.check_history();
         let Run { nodes, summary, .. } = self;
         let replicas = poll(Instant::now() + SOON, || require_none(compare_replicas(nodes.brokers())));
         summary.anomalies.extend(replicas.err().into_iter().flatten());
         summary.count_checked("partitions whose replicas were compared", DATA_TOPICS.len() * PARTITIONS as usize);
-        for server in &nodes.servers {
-            for path in [server.kedge_log(), server.apache_log()] {
-                let log = match fs::read(path) {
-                    // The node has only run the other program.
-                    Err(error) if error.kind() == ErrorKind::NotFound => continue,
-                    log => log.unwrap(),
-                };
-                let text = String::from_utf8_lossy(&log);
-                summary.anomalies.extend(checks::node_log(server.config().name(), &text, &DATA_TOPICS));
-            }
-        }
+        summary.anomalies.extend(check_node_logs(nodes, &DATA_TOPICS));
         let crashes = std::mem::take(&mut *nodes.commands.crashes.lock());
         for failure in nodes.supervise().err().into_iter().flatten().chain(crashes) {
             if !summary.anomalies.contains(&failure) {
@@ -146,8 +143,28 @@ impl Run<'_> {
     }
 }
 
+/// Applies [`checks::node_log`] to everything that the nodes have logged.
+pub(super) fn check_node_logs(nodes: &Nodes, topics: &[&str]) -> Vec<Anomaly> {
+    let mut anomalies = Vec::new();
+    for server in &nodes.servers {
+        for path in [server.kedge_log(), server.apache_log()] {
+            let log = match fs::read(path) {
+                // The node has only run the other program.
+                Err(error) if error.kind() == ErrorKind::NotFound => continue,
+                log => log.unwrap(),
+            };
+            anomalies.extend(checks::node_log(server.config().name(), &String::from_utf8_lossy(&log), topics));
+        }
+    }
+    anomalies
+}
+
 /// As [`poll`], but it fails at once if a node has exited.
-fn poll_running<T>(nodes: &mut Nodes, deadline: Instant, mut attempt: impl FnMut(&Nodes) -> Checked<T>) -> Checked<T> {
+pub(super) fn poll_running<T>(
+    nodes: &mut Nodes,
+    deadline: Instant,
+    mut attempt: impl FnMut(&Nodes) -> Checked<T>,
+) -> Checked<T> {
     poll(deadline, || match nodes.supervise() {
         Ok(()) => attempt(nodes).map(Ok),
         Err(exits) => Ok(Err(exits)),

@@ -25,7 +25,7 @@ const RECORDS_BETWEEN: usize = 60;
 struct Case {
     way: Way,
     place: &'static str,
-    deed: Deed,
+    action: TrapAction,
     /// What has to be done for the place to be passed at all.
     needs: Needs,
 }
@@ -46,13 +46,14 @@ enum Needs {
     EqualTree,
 }
 
-use Deed::{Abort, KillBroker, WaitForAbortAt};
 use Needs::{BrokerStart, Change, Election, EqualTree, Gap, Nothing};
+use TrapAction::{Abort, KillBroker, WaitForAbortAt};
 use Way::{Back, Finalize, Forward};
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
-    conductor::{Conductor, Deed, Trap, Way},
+    conductor::{Conductor, Way},
+    crash_points::{Trap, TrapAction},
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
     migration::MigrationCluster,
@@ -61,8 +62,8 @@ use kedge_harness::{
     wait_for, wire,
 };
 
-const fn case(way: Way, place: &'static str, deed: Deed, needs: Needs) -> Case {
-    Case { way, place, deed, needs }
+const fn case(way: Way, place: &'static str, action: TrapAction, needs: Needs) -> Case {
+    Case { way, place, action, needs }
 }
 
 /// CI runs this many of [`CASES`], and [`LAST_CASE`].
@@ -153,7 +154,7 @@ fn places(source: &str) -> BTreeSet<&str> {
 
 /// Where somebody passes or dies in this case.
 fn places_of(case: &Case) -> Vec<&'static str> {
-    let other = if let WaitForAbortAt(place) = case.deed { Some(place) } else { None };
+    let other = if let WaitForAbortAt(place) = case.action { Some(place) } else { None };
     [case.place].into_iter().chain(other).collect()
 }
 
@@ -171,12 +172,12 @@ fn a_controller_and_a_broker_die_at_every_step() {
     let (mut controllers, mut brokers) = (BTreeSet::new(), BTreeSet::new());
     for case in CASES {
         let is_brokers = |place: &str| of_brokers.contains(place) && !IN_THE_COPY.contains(&place);
-        match case.deed {
+        match case.action {
             Abort if is_brokers(case.place) => brokers.insert(step(case.place)),
             Abort => controllers.insert(step(case.place)),
             WaitForAbortAt(place) => controllers.insert(step(place)),
             KillBroker(_) => brokers.insert(step(case.place)),
-            Deed::Pause => panic!("nobody dies at {}", case.place),
+            TrapAction::Pause => panic!("nobody dies at {}", case.place),
         };
     }
     let forward = (0..=6).map(|number| format!("fwd{number}"));
@@ -280,14 +281,14 @@ impl Walk {
     }
 
     fn die(&mut self, case: &Case) {
-        let Case { way, place, deed, needs, .. } = *case;
+        let Case { way, place, action, needs, .. } = *case;
         self.load.wait_for_more(RECORDS_BETWEEN, SOON);
         // The comparison pauses all voters. If they are brokers, their znodes would expire meanwhile.
         let tree_before = (needs == EqualTree && self.has_separate_controllers()).then(|| self.tree());
         if needs == Gap {
             self.make_gap();
         }
-        let mut trap = Some(Trap::set(&self.site, place, deed));
+        let mut trap = Some(Trap::set(&self.site, place, action));
         match needs {
             Election => self.elect_another(&mut trap),
             BrokerStart => self.restart_broker(&mut trap),
@@ -305,7 +306,7 @@ impl Walk {
         self.conductor.go(way, &mut trap);
         let recovery = trap.as_ref().and_then(|trap| trap.hit).map_or(0.0, |hit| hit.elapsed().as_secs_f32());
         println!(
-            "{:>6.1} s  {place:<30} {deed:?}: {} orders, {:.1} s, {recovery:.1} s after the death",
+            "{:>6.1} s  {place:<30} {action:?}: {} orders, {:.1} s, {recovery:.1} s after the death",
             self.began.elapsed().as_secs_f32(),
             went.n_orders,
             went.elapsed.as_secs_f32(),

@@ -3,70 +3,69 @@
 use std::{thread::sleep, time::Duration};
 
 use kedge_harness::{
-    Kedge, SOON,
-    cluster::{CHROOT, Cluster, Mode, Shape},
-    link::Link,
+    SOON,
+    chaos::{
+        fixed::*,
+        schedule::{Action::*, Cut},
+    },
     load::Load,
-    recovery::write_records,
-    tools::run_tool,
-    topics::wait_for_full_isr,
+    topics::{create_on_brokers, wait_for_full_isr},
     wait_for,
 };
-use kedge_real_parts::{KafkaConfig, Properties, TestSite};
+use kedge_real_parts::KafkaConfig;
 
-fn produce(site: &TestSite, broker: &Kedge, topic: &str) -> Load {
-    wait_for_full_isr(&broker.bootstrap(), topic, SOON);
-    write_records(Load::new(site, &broker.bootstrap(), &[topic.to_owned()]))
+/// Writes to a topic that broker 2 leads.
+fn produce(run: &FixedRun, topic: &str) -> Load {
+    wait_for_full_isr(&run.address(BROKER_2), topic, SOON);
+    run.produce(topic)
 }
 
 #[test]
 fn a_topic_created_while_its_broker_is_cut_from_zookeeper_keeps_its_retention() {
-    let site = TestSite::new("cut_from_zookeeper").unwrap();
-    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 1 };
-    let cluster = Cluster::start(&site, Mode::ZooKeeper, shape, &Properties::new());
-    let admin = |line| run_tool(&site, &cluster.bootstrap(), line);
-    let link = Link::to(&site, cluster.zookeeper.as_ref().unwrap().server_address(0));
-    let config = KafkaConfig::zookeeper_broker(&site, 2, &format!("{}{CHROOT}", link.address))
-        .unwrap()
-        .with("zookeeper.session.timeout.ms", 30_000)
-        .with("log.retention.ms", 1_000)
-        .with("log.retention.check.interval.ms", 200);
-    let broker = Kedge::start(&site, config);
-    admin("topics --create --topic expiring --replica-assignment 2");
-    wait_for_full_isr(&broker.bootstrap(), "expiring", SOON);
+    let long_session_and_short_retention = |config: KafkaConfig| {
+        let config = config.with("zookeeper.session.timeout.ms", 30_000);
+        config.with("log.retention.ms", 1_000).with("log.retention.check.interval.ms", 200)
+    };
+    let schedule = FixedSchedule::new("cut_from_zookeeper", Layout::ZooKeeper).in_namespaces();
+    schedule.change_broker(2, long_session_and_short_retention).run(|run| {
+        // A later config change could make the broker read the one that it has missed.
+        run.pause_metadata_writes();
+        let (controller, broker) = (run.address(BROKER_1), run.address(BROKER_2));
+        create_on_brokers(&controller, "expiring", &[2], &[]);
+        wait_for_full_isr(&broker, "expiring", SOON);
 
-    link.cut();
-    admin("topics --create --topic kept --replica-assignment 2 --config retention.ms=-1");
-    sleep(Duration::from_secs(3));
-    link.heal();
-    let mut kept = produce(&site, &broker, "kept");
-    produce(&site, &broker, "expiring");
-    wait_for("retention deletes the younger records of the other topic", || {
-        !run_tool(&site, &broker.bootstrap(), "get-offsets --topic expiring --time earliest").trim().ends_with(":0")
+        run.apply(Partition(Cut::Reset, BROKER_2, vec![ZOOKEEPER]));
+        create_on_brokers(&controller, "kept", &[2], &[("retention.ms", "-1")]);
+        sleep(Duration::from_secs(3));
+        run.apply(Heal);
+
+        let mut kept = produce(run, "kept");
+        produce(run, "expiring");
+        let earliest = format!("get-offsets --bootstrap-server {broker} --topic expiring --time earliest");
+        wait_for("retention deletes the younger records of the other topic", || {
+            !run.kedge(&earliest).trim().ends_with(":0")
+        });
+        assert_eq!(kept.judge_log(&broker, SOON).faults, []);
     });
-    assert_eq!(kept.judge_log(&broker.bootstrap(), SOON).faults, []);
 }
 
 #[cfg(feature = "long")]
 #[test]
 fn a_broker_that_misses_a_rollback_gets_the_controller_s_requests_later() {
-    let site = TestSite::new("cut_from_controllers").unwrap();
-    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
-    let mut subject = kedge_harness::migration::MigrationCluster::prepare(&site, shape, &Properties::new());
-    let broker = &mut subject.cluster.brokers[1];
-    let (voter_id, address) = broker.config.voters().split_once('@').unwrap();
-    let link = Link::to(&site, address.to_owned());
-    let voters = format!("{voter_id}@{}", link.address);
-    broker.restart_with(|config| config.with("controller.quorum.voters", voters));
-    subject.forward();
+    use kedge_harness::chaos::{command::Command, schedule::State};
 
-    link.cut();
-    subject.order("rollback");
-    subject.wait_for_state(&["prepared"], SOON, |_| ());
-    run_tool(&site, &subject.cluster.brokers[0].bootstrap(), "topics --create --topic late --replica-assignment 2:1:3");
-    // The broker holds each request for ten seconds, and four of them lead up to the new topic.
-    sleep(Duration::from_secs(50));
-    link.heal();
-    let broker = &subject.cluster.brokers[1];
-    assert_eq!(produce(&site, broker, "late").judge_log(&broker.bootstrap(), SOON).faults, []);
+    let schedule = FixedSchedule::new("cut_from_controllers", Layout::Prepared).in_namespaces();
+    schedule.with("zookeeper.session.timeout.ms", 18_000).with("broker.session.timeout.ms", 30_000).run(|run| {
+        run.migrate(Command::Start, State::Dual);
+        run.recover();
+
+        run.pause_metadata_writes();
+        run.apply(Partition(Cut::Outbound, BROKER_2, vec![CONTROLLER]));
+        run.migrate(Command::Rollback, State::Prepared);
+        create_on_brokers(&run.address(BROKER_1), "late", &[2, 1, 3], &[]);
+        // The broker holds each request for ten seconds, and four of them lead up to the new topic.
+        sleep(Duration::from_secs(50));
+        run.apply(Heal);
+        assert_eq!(produce(run, "late").judge_log(&run.address(BROKER_2), SOON).faults, []);
+    });
 }

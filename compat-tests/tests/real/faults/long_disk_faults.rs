@@ -1,32 +1,49 @@
-//! Kedge keeps every acknowledged record on damaged, full and hung disks. `cargo xtask bench` runs the same scenarios on Apache Kafka.
+//! Kedge keeps every acknowledged record on damaged, full and hung disks, under the chaos workload. `cargo xtask bench` runs the
+//! scenarios of [`comparisons`] on Apache Kafka too.
+
+use std::{thread::sleep, time::Duration};
 
 use kedge_harness::{
-    disk_faults::{self, OUTAGE, Tally},
+    chaos::{
+        comparisons::{self, OUTAGE, Tally},
+        fixed::*,
+        schedule::Action::Damage,
+        segment_damage::DamageKind,
+    },
     node::Program,
+    recovery::TOPIC,
 };
 use kedge_protocol::ErrorCode;
 use kedge_real_parts::TestSite;
+
+fn kedge(name: &str) -> FixedSchedule {
+    comparisons::cluster(&TestSite::new(name).unwrap(), Program::Kedge)
+}
 
 #[track_caller]
 fn assert_intact(tally: Tally) {
     assert!(tally.intact > 0 && tally.intact == tally.total(), "{tally:?}");
 }
 
-fn damaged_running_leader(site: &TestSite) {
-    let (_, after_scrub) = disk_faults::damaged_running_leader(site, Program::Kedge);
+#[test]
+fn damaged_running_leader() {
+    let (_, after_scrub) = comparisons::damaged_running_leader(kedge("damaged_running_leader"));
     assert_intact(after_scrub);
 }
 
-fn damaged_last_in_sync_replica(site: &TestSite) {
-    assert_intact(disk_faults::damaged_last_in_sync_replica(site, Program::Kedge));
+#[test]
+fn damaged_last_in_sync_replica() {
+    assert_intact(comparisons::damaged_last_in_sync_replica(kedge("damaged_last_in_sync_replica")));
 }
 
-fn every_replica_damaged(site: &TestSite) {
-    assert_intact(disk_faults::every_replica_damaged(site, Program::Kedge));
+#[test]
+fn every_replica_damaged() {
+    assert_intact(comparisons::every_replica_damaged(kedge("every_replica_damaged")));
 }
 
-fn full_disks(site: &TestSite) {
-    let Some(observed) = disk_faults::full_disks(site, Program::Kedge) else { return };
+#[test]
+fn full_disks() {
+    let Some(observed) = comparisons::full_disks(kedge("full_disks")) else { return };
     assert_eq!(observed.running_brokers, 3);
     assert_intact(observed.while_full);
     assert_eq!(observed.next_write, Err(format!("{:?}", ErrorCode::KAFKA_STORAGE_ERROR)));
@@ -34,8 +51,9 @@ fn full_disks(site: &TestSite) {
     assert_intact(observed.in_the_end);
 }
 
-fn hung_log_directory(site: &TestSite) {
-    let Some(partitions) = disk_faults::hung_log_directory(site, Program::Kedge) else { return };
+#[test]
+fn hung_log_directory() {
+    let Some(partitions) = comparisons::hung_log_directory(kedge("hung_log_directory")) else { return };
     for partition in partitions {
         assert!(partition.last_pause < OUTAGE, "writes have not resumed: {partition:?}");
         assert!(partition.is_hung || partition.longest_pause < OUTAGE, "the healthy directory stopped: {partition:?}");
@@ -44,16 +62,19 @@ fn hung_log_directory(site: &TestSite) {
     }
 }
 
-/// One test for each scenario, in a site of that name.
-macro_rules! on_kedge {
-    ($($scenario:ident),*) => {$(
-        mod $scenario {
-            #[test]
-            fn kedge() {
-                super::$scenario(&super::TestSite::new(stringify!($scenario)).unwrap());
-            }
+/// After a `Damage`, a recovery includes a scrub, which has to leave no damage.
+#[test]
+fn each_kind_of_damage_is_repaired() {
+    FixedSchedule::new("each_kind_of_damage", Layout::KRaft(1)).run(|run| {
+        // Damage spares the segments that a consumer may still read. The groups with default settings commit every 5 s.
+        let bootstrap = run.bootstrap();
+        run.kedge(&format!(
+            "configs --bootstrap-server {bootstrap} --alter --topic {TOPIC} --add-config segment.ms=2000"
+        ));
+        sleep(Duration::from_secs(10));
+        for (broker, kind) in [(BROKER_1, DamageKind::FlippedBit), (BROKER_2, DamageKind::TornSector)] {
+            run.apply(Damage(broker, kind));
+            run.recover();
         }
-    )*};
+    });
 }
-
-on_kedge!(damaged_running_leader, damaged_last_in_sync_replica, every_replica_damaged, full_disks, hung_log_directory);

@@ -1,14 +1,16 @@
 //! The same losses of the last in-sync replica under Kedge and Apache Kafka, for the table in `docs/durability.md`.
-
-use std::fs;
+//!
+//! The schedules have no workload, so that both programs get the same. `lost_replica.rs` has such losses under the workload.
 
 use kedge_harness::{
     SOON,
-    disk_faults::{brokers_and_controller, stop_brokers_3_and_2},
-    load::Load,
+    chaos::{
+        comparisons::{self, TOPIC, stop_brokers_3_and_2},
+        fixed::*,
+        schedule::Action::*,
+    },
     node::Program,
     oracle::Fault,
-    recovery::{TOPIC, segment, write_records},
     topics::{create_in_sync, wait_for_full_isr},
 };
 use kedge_real_parts::{ClassPath, TestSite};
@@ -23,35 +25,22 @@ enum Failure {
 /// Brokers 3 and 2 stop, broker 1 loses records and starts, and then the others start. Returns whether acknowledged records are gone.
 fn loses_records(program: Program, failure: Failure) -> bool {
     let site = TestSite::new("lost_replica_compared").unwrap();
-    let configs = brokers_and_controller(&site);
-    let mut processes = program.format_and_start(&site, &configs);
-    let last = &configs[0];
-    let bootstrap = last.bootstrap();
-    create_in_sync(&bootstrap, TOPIC, (1, 3), &[]);
-    let mut load = write_records(Load::separate(&site, &bootstrap, TOPIC));
-    stop_brokers_3_and_2(&mut processes, &bootstrap);
-
-    let path = segment(last, TOPIC, 0).unwrap();
-    match failure {
-        Failure::EmptyDisk => {
-            processes[0].kill_hard();
-            fs::remove_dir_all(last.log_dir()).unwrap();
-            program.format(&site, last);
+    let verdict = comparisons::cluster(&site, program).without_workload().run(|run| {
+        let last = run.address(BROKER_1);
+        create_in_sync(&last, TOPIC, (1, 3), &[]);
+        let mut load = run.produce(TOPIC);
+        stop_brokers_3_and_2(run, TOPIC);
+        match failure {
+            Failure::EmptyDisk => run.apply(ReplaceDisks(BROKER_1)),
+            Failure::HalfOfTheLogAfterAKill => run.apply(ShortenLogs(BROKER_1)),
+            Failure::NoPartitionAfterACleanShutdown => run.apply_all([Stop(BROKER_1), EraseLogs(BROKER_1)]),
         }
-        Failure::HalfOfTheLogAfterAKill => {
-            processes[0].kill_hard();
-            let bytes = fs::read(&path).unwrap();
-            fs::write(&path, &bytes[..bytes.len() / 2]).unwrap();
-        }
-        Failure::NoPartitionAfterACleanShutdown => {
-            processes[0].terminate_and_wait(SOON).unwrap();
-            fs::remove_dir_all(path.parent().unwrap()).unwrap();
-        }
-    }
-    processes.extend(program.start(&site, &configs[..1]));
-    processes.extend(program.start(&site, &configs[1..3]));
-    wait_for_full_isr(&bootstrap, TOPIC, SOON);
-    let verdict = load.judge_log(&bootstrap, SOON);
+        run.start_and_wait(&[BROKER_1]);
+        run.start_and_wait(&[BROKER_2, BROKER_3]);
+        wait_for_full_isr(&last, TOPIC, SOON);
+        load.judge_log(&last, SOON)
+    });
+    let verdict = verdict.expect("it needs no permission");
     let n_lost = verdict.faults.iter().filter(|fault| matches!(fault, Fault::Lost(..))).count();
     println!("{program:?}, {failure:?}: {n_lost} of {} acknowledged records are lost", verdict.acknowledged);
     !verdict.faults.is_empty()

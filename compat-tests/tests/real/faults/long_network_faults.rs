@@ -1,16 +1,20 @@
-//! Each node runs in its own network namespace, and the links between some of them drop packets or reset connections.
-//! Clients reach every broker throughout.
+//! Fixed chaos schedules in which the links between some nodes drop packets or reset connections. Clients reach every broker throughout.
 
 use std::{collections::BTreeMap, thread::sleep, time::Duration};
 
 use kedge_harness::{
     SOON,
-    builder::{ClusterBuilder, Route},
-    cluster::{Cluster, Mode, ask_each, controller_id},
-    load::{Library, Load},
-    network::{BROKERS, CLIENTS, Network, SHAPE, VOTERS, ZOOKEEPER},
+    chaos::{
+        fixed::*,
+        schedule::{
+            Action::{self, *},
+            Cut,
+        },
+    },
+    cluster::{ask_each, node_id},
+    load::Library,
     node_calls,
-    recovery::{TOPIC, assert_recovered, produce, segment, start_load_on},
+    recovery::{TOPIC, segment},
     requests,
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, topic_id, wait_for_full_isr, wait_for_partitions},
@@ -20,33 +24,15 @@ use kedge_protocol::{
     ErrorCode,
     messages::{FindCoordinatorRequest, MetadataRequest},
 };
-use kedge_real_parts::{LinkFault, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, skipped};
 use serde_json::json;
 
-/// Starts a cluster with Kafka's default session timeouts, and runs the schedule on the clients' host.
-fn run(name: &str, mode: Mode, extra: &Properties, schedule: impl FnOnce(&Network, &mut Cluster) + Send) {
-    let site = TestSite::new(name).unwrap();
-    let network = Network::create(name);
-    if let Some(reason) = network.hosts.refused() {
-        return skipped("hosts in network namespaces", reason);
-    }
-    let settings = Properties::new()
-        .with("min.insync.replicas", 2)
-        .with("zookeeper.session.timeout.ms", 18_000)
-        .with("broker.session.timeout.ms", 9_000)
-        .merged(extra);
-    let builder = if mode == Mode::ZooKeeper {
-        let hosts = [network.host(ZOOKEEPER)];
-        let zookeeper = ZooKeeperEnsemble::start_on(&site, &hosts, ZooKeeperVersion::V3_9_5, &Properties::new());
-        ClusterBuilder::new(&site, Route::None, SHAPE).zookeeper(zookeeper.unwrap())
-    } else {
-        ClusterBuilder::new(&site, Route::KRaft, SHAPE)
-    };
-    let mut cluster = builder.properties(&settings).each_node(|config| network.place(config)).start();
-    network.host(CLIENTS).run(|| schedule(&network, &mut cluster)).unwrap();
+/// A cluster with Kafka's default session timeouts.
+fn schedule(name: &str, layout: Layout) -> FixedSchedule {
+    let schedule = FixedSchedule::new(name, layout).in_namespaces();
+    schedule.with("zookeeper.session.timeout.ms", 18_000).with("broker.session.timeout.ms", 9_000)
 }
 
-/// The leader and its epoch for each partition of the load. The epoch also reveals a leadership that left and came back.
+/// The leader and its epoch for each partition of the producers' topic. The epoch also reveals a leadership that left and came back.
 fn leaders(bootstrap: &str) -> BTreeMap<i32, (i32, i32)> {
     let request = MetadataRequest { topics: None, ..Default::default() };
     ask_each(bootstrap, 9, &request, |answer| {
@@ -56,132 +42,127 @@ fn leaders(bootstrap: &str) -> BTreeMap<i32, (i32, i32)> {
     .unwrap()
 }
 
-/// The quorum leader's node id and port.
-fn quorum_leader(cluster: &Cluster) -> (i32, u16) {
-    let addresses: Vec<String> = cluster.controllers.iter().map(|node| node.address_of("CONTROLLER")).collect();
-    let (address, status) = wait_for("an active controller", || node_calls::active_status(&addresses));
-    (status["node_id"].as_i64().unwrap() as i32, address.rsplit_once(':').unwrap().1.parse().unwrap())
+fn quorum_leader_id(run: &FixedRun) -> i32 {
+    let addresses = CONTROLLERS.map(|node| run.config(node).address_of("CONTROLLER"));
+    let (_, status) = wait_for("an active controller", || node_calls::active_status(&addresses));
+    status["node_id"].as_i64().unwrap() as i32
 }
 
 /// While the fault lasts, the brokers follow another quorum leader, and none of them is fenced on the way.
-fn assert_quorum_fails_over(name: &str, duration: Duration, fault: impl FnOnce(&Network, i32, u16) + Send) {
-    run(name, Mode::KRaft, &Properties::new(), |network, cluster| {
-        let load = start_load_on(cluster, &network.host(CLIENTS));
-        let bootstrap = cluster.bootstrap();
+fn assert_quorum_fails_over(name: &str, fault: Action, duration: Duration) {
+    schedule(name, Layout::KRaft(3)).run(|run| {
+        let bootstrap = run.bootstrap();
         let before = leaders(&bootstrap);
-        let (leader_id, port) = quorum_leader(cluster);
-        fault(network, leader_id, port);
+        let old_leader_id = node_id(run.config(CONTROLLER));
+        assert_eq!(quorum_leader_id(run), old_leader_id);
+        run.apply(fault);
         sleep(duration);
-        assert_ne!(quorum_leader(cluster).0, leader_id);
-        create_on_brokers(&bootstrap, "during", &BROKERS, &[]);
-        cluster.brokers.iter().for_each(|broker| wait_for_full_isr(&broker.bootstrap(), "during", SOON));
+        assert_ne!(quorum_leader_id(run), old_leader_id);
+        create_on_brokers(&bootstrap, "during", &[1, 2, 3], &[]);
+        BROKERS.into_iter().for_each(|broker| wait_for_full_isr(&run.address(broker), "during", SOON));
         assert_eq!(leaders(&bootstrap), before, "a broker was fenced");
-        network.hosts.heal();
-        assert_recovered(cluster, load);
+        run.apply(Heal);
+        run.recover();
+        // A broker that follows the old leader again is fenced only when its session has expired.
+        sleep(Duration::from_secs(9));
         assert_eq!(leaders(&bootstrap), before, "a broker was fenced when the old leader returned");
     });
 }
 
+fn cut_leader_from_voters() -> Action {
+    Partition(Cut::Drop, CONTROLLER, CONTROLLERS[1..].to_vec())
+}
+
 #[test]
 fn brokers_leave_a_quorum_leader_that_is_cut_from_the_voters() {
-    assert_quorum_fails_over("leader_cut", Duration::from_secs(25), |network, leader_id, _| {
-        network.break_links(leader_id, &VOTERS, LinkFault::Drop);
-    });
+    assert_quorum_fails_over("leader_cut", cut_leader_from_voters(), Duration::from_secs(25));
 }
 
 #[test]
 fn a_quorum_leader_whose_port_is_unreachable_is_replaced() {
-    assert_quorum_fails_over("leader_port", Duration::from_secs(40), |network, leader_id, port| {
-        network.break_links(leader_id, &[VOTERS, BROKERS].concat(), LinkFault::DropToPort(port));
-    });
+    let fault = Partition(Cut::Inbound, CONTROLLER, [&CONTROLLERS[1..], &BROKERS].concat());
+    assert_quorum_fails_over("leader_port", fault, Duration::from_secs(40));
 }
 
 #[test]
 fn a_broker_dies_while_the_quorum_leader_is_cut_from_the_voters() {
-    run("leader_cut_and_kill", Mode::KRaft, &Properties::new(), |network, cluster| {
-        let mut load = start_load_on(cluster, &network.host(CLIENTS));
-        network.break_links(quorum_leader(cluster).0, &VOTERS, LinkFault::Drop);
+    schedule("leader_cut_and_kill", Layout::KRaft(3)).run(|run| {
+        run.apply(cut_leader_from_voters());
         sleep(Duration::from_secs(19));
-        cluster.brokers[2].kill();
+        run.apply(Kill(BROKER_3));
         sleep(Duration::from_secs(6));
-        network.hosts.heal();
-        wait_for_partitions(&cluster.bootstrap(), TOPIC, "leaders among brokers 1 and 2", SOON, |line| {
+        run.apply(Heal);
+        wait_for_partitions(&run.bootstrap(), TOPIC, "leaders among brokers 1 and 2", SOON, |line| {
             matches!(line.leader, Some(1 | 2)) && !line.isr.contains(&3)
         });
-        load.wait_for_more(600, SOON);
-        cluster.brokers[2].respawn();
-        assert_recovered(cluster, load);
+        run.wait_for_producers();
+        run.apply(Start(BROKER_3));
     });
 }
 
-/// The broker ids, beginning with the ZooKeeper controller's.
-fn controller_first(cluster: &Cluster) -> [i32; 3] {
-    let id = wait_for("a controller", || controller_id(cluster.zookeeper.as_ref().unwrap()));
-    let mut ids = BROKERS;
-    ids.swap(0, id as usize - 1);
-    ids
+/// As the controller, which is broker 1, counts them.
+fn wait_for_live_brokers(run: &FixedRun, count: usize) {
+    let is_reached = || all_topics(&run.address(BROKER_1)).is_ok_and(|it| it.brokers.len() == count);
+    wait_for(format!("{count} live brokers"), is_reached);
+}
+
+/// Cuts broker 2 from all other nodes, and waits until its ZooKeeper session has expired.
+fn isolate_broker_2(run: &mut FixedRun) {
+    // The broker is to learn only of the test's own changes.
+    run.pause_metadata_writes();
+    run.apply(Partition(Cut::Drop, BROKER_2, vec![ZOOKEEPER, BROKER_1, BROKER_3]));
+    wait_for_live_brokers(run, 2);
 }
 
 #[test]
 fn a_topic_recreated_after_a_broker_missed_its_deletion_keeps_its_retention() {
-    let settings = Properties::new().with("log.retention.ms", 1_000).with("log.retention.check.interval.ms", 200);
-    run("missed_deletion", Mode::ZooKeeper, &settings, |network, cluster| {
-        let [controller, victim, other] = controller_first(cluster);
-        let bootstrap = cluster.brokers[controller as usize - 1].bootstrap();
-        let broker = &cluster.brokers[victim as usize - 1];
-        let wait_for_brokers = |count: usize| {
-            let is_reached = || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == count);
-            wait_for(format!("{count} live brokers"), is_reached);
-        };
-        create_on_brokers(&bootstrap, "kept", &[controller, other], &[]);
-        wait_for_full_isr(&broker.bootstrap(), "kept", SOON);
+    let schedule = schedule("missed_deletion", Layout::ZooKeeper);
+    schedule.with("log.retention.ms", 1_000).with("log.retention.check.interval.ms", 200).run(|run| {
+        let controller = run.address(BROKER_1);
+        create_on_brokers(&controller, "kept", &[1, 3], &[]);
+        wait_for_full_isr(&run.address(BROKER_2), "kept", SOON);
 
-        network.break_links(victim, &[ZOOKEEPER, controller, other], LinkFault::Drop);
-        wait_for_brokers(2);
-        delete_on_the_wire(&bootstrap, "kept");
-        network.hosts.heal();
-        wait_for_brokers(3);
+        isolate_broker_2(run);
+        delete_on_the_wire(&controller, "kept");
+        run.apply(Heal);
+        wait_for_live_brokers(run, 3);
         // By then the broker has reread all configs for its new session, which would hide the fault.
         sleep(Duration::from_secs(5));
 
-        create_on_brokers(&bootstrap, "kept", &[victim, other], &[("retention.ms", "-1")]);
-        create_on_brokers(&bootstrap, "expiring", &[victim, other], &[]);
-        let mut kept = produce(cluster, &network.host(CLIENTS), "kept");
-        produce(cluster, &network.host(CLIENTS), "expiring");
+        create_on_brokers(&controller, "kept", &[2, 3], &[("retention.ms", "-1")]);
+        create_on_brokers(&controller, "expiring", &[2, 3], &[]);
+        let mut kept = run.produce("kept");
+        run.produce("expiring");
         wait_for("deletion of the younger records of the other topic", || {
-            segment(&broker.config, "expiring", 0).is_none()
+            segment(run.config(BROKER_2), "expiring", 0).is_none()
         });
-        assert_eq!(kept.judge_log(&bootstrap, SOON).faults, []);
+        assert_eq!(kept.judge_log(&controller, SOON).faults, []);
     });
 }
 
 #[test]
 fn a_broker_that_missed_the_deletion_of_its_topic_serves_a_new_one_that_was_reassigned() {
-    run("recreated_and_reassigned", Mode::ZooKeeper, &Properties::new(), |network, cluster| {
-        let [controller, victim, other] = controller_first(cluster);
-        let bootstrap = cluster.brokers[controller as usize - 1].bootstrap();
-        let victim_address = cluster.brokers[victim as usize - 1].bootstrap();
-        create_on_brokers(&bootstrap, "reused", &[other, victim], &[]);
-        produce(cluster, &network.host(CLIENTS), "reused");
+    schedule("recreated_and_reassigned", Layout::ZooKeeper).run(|run| {
+        let (controller, victim) = (run.address(BROKER_1), run.address(BROKER_2));
+        create_on_brokers(&controller, "reused", &[3, 2], &[]);
+        run.produce("reused");
 
-        network.break_links(victim, &[ZOOKEEPER, controller, other], LinkFault::Drop);
-        wait_for("the end of the broker's session", || all_topics(&bootstrap).is_ok_and(|it| it.brokers.len() == 2));
+        isolate_broker_2(run);
         // A deletion waits for every replica.
-        reassign(&bootstrap, "reused", &[other, controller]);
-        delete_on_the_wire(&bootstrap, "reused");
+        reassign(&controller, "reused", &[3, 1]);
+        delete_on_the_wire(&controller, "reused");
         // As in Apache Kafka, the name is taken until the controller has removed the topic's znodes.
         wait_for("the new topic", || {
-            create_on_brokers(&bootstrap, "reused", &[other], &[]);
-            all_topics(&bootstrap).is_ok_and(|all| all.topics.iter().any(|it| it.name.as_deref() == Some("reused")))
+            create_on_brokers(&controller, "reused", &[3], &[]);
+            all_topics(&controller).is_ok_and(|all| all.topics.iter().any(|it| it.name.as_deref() == Some("reused")))
         });
-        reassign(&bootstrap, "reused", &[other, controller]);
-        network.hosts.heal();
+        reassign(&controller, "reused", &[3, 1]);
+        run.apply(Heal);
 
-        let new_id = topic_id(&bootstrap, "reused");
-        wait_for("the new topic in the broker's metadata", || topic_id(&victim_address, "reused") == new_id);
-        reassign(&bootstrap, "reused", &[victim, controller]);
-        let mut load = produce(cluster, &network.host(CLIENTS), "reused");
-        assert_eq!(load.judge_log(&bootstrap, SOON).faults, []);
+        let new_id = topic_id(&controller, "reused");
+        wait_for("the new topic in the broker's metadata", || topic_id(&victim, "reused") == new_id);
+        reassign(&controller, "reused", &[2, 1]);
+        assert_eq!(run.produce("reused").judge_log(&controller, SOON).faults, []);
     });
 }
 
@@ -194,35 +175,28 @@ fn reassign(bootstrap: &str, topic: &str, replicas: &[i32]) {
 
 #[test]
 fn four_seconds_of_resets_change_no_leader_and_lose_nothing() {
-    run("resets", Mode::ZooKeeper, &Properties::new(), |network, cluster| {
-        let clients = network.host(CLIENTS);
-        let load = start_load_on(cluster, &clients);
-        let [controller, victim, other] = controller_first(cluster);
-        let bootstrap = cluster.brokers[controller as usize - 1].bootstrap();
-        let victim_address = cluster.brokers[victim as usize - 1].bootstrap();
-        create_on_brokers(&bootstrap, "acks-1", &[victim, other, controller], &[]);
-        wait_for_full_isr(&victim_address, "acks-1", SOON);
-        let mut acks_1 = Load::separate(&cluster.site, &victim_address, "acks-1")
-            .on(&clients)
-            .with_settings(&json!({ "acks": "1" }));
+    schedule("resets", Layout::ZooKeeper).run(|run| {
+        let (controller, victim) = (run.address(BROKER_1), run.address(BROKER_2));
+        create_on_brokers(&controller, "acks-1", &[2, 3, 1], &[]);
+        wait_for_full_isr(&victim, "acks-1", SOON);
+        let mut acks_1 = run.load("acks-1").with_settings(&json!({ "acks": "1" }));
         acks_1.add_producer(Library::Librdkafka, 100);
         acks_1.wait_for_more(100, SOON);
-        let group = ["a", "b", "c"].into_iter().find(|group| coordinator(&bootstrap, group) == victim_address).unwrap();
-        commit_offset(&bootstrap, group, 12);
-        let before = leaders(&bootstrap);
+        let group = ["a", "b", "c"].into_iter().find(|group| coordinator(&controller, group) == victim).unwrap();
+        commit_offset(&controller, group, 12);
+        let before = leaders(&controller);
 
-        network.break_links(victim, &BROKERS, LinkFault::Reset);
+        run.apply(Partition(Cut::Reset, BROKER_2, vec![BROKER_1, BROKER_3]));
         sleep(Duration::from_secs(4));
-        network.hosts.heal();
+        run.apply(Heal);
 
         acks_1.wait_for_more(500, SOON);
         acks_1.stop_producers(SOON);
-        commit_offset(&bootstrap, group, 57);
-        let offset = committed_offset(&victim_address, group);
-        assert_recovered(cluster, load);
-        assert_eq!(acks_1.judge_log(&bootstrap, SOON).faults, []);
-        assert_eq!(offset, 57);
-        assert_eq!(leaders(&bootstrap), before);
+        commit_offset(&controller, group, 57);
+        assert_eq!(committed_offset(&victim, group), 57);
+        run.recover();
+        assert_eq!(acks_1.judge_log(&controller, SOON).faults, []);
+        assert_eq!(leaders(&controller), before);
     });
 }
 

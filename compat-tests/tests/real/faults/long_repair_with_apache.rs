@@ -8,9 +8,8 @@ use std::{
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, cluster_id, short_sessions, with_all},
-    disk_faults::flip,
     load::client_source,
-    recovery::segment,
+    recovery::{flip, segment},
     tools::{produce_lines, run_tool, try_tool},
     topics::{all_in_sync, create_on_brokers, wait_for_partitions},
     wait_for,

@@ -5,8 +5,7 @@ use std::fs;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{Cluster, Mode, Shape},
-    disk_faults::flip,
-    recovery::{PARTITIONS, TOPIC, assert_recovered, segment, start_load},
+    recovery::{PARTITIONS, TOPIC, assert_recovered, flip, segment, start_load},
     requests,
     tools::try_balance,
     topics::{create_on_brokers, wait_for_full_isr, wait_for_partitions},

@@ -6,14 +6,14 @@ use std::{thread::sleep, time::Duration};
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, Cluster, Mode, Shape, controller_id, wait_until_brokers_know_each_other},
-    conductor::{Deed, Trap},
+    crash_points::{Trap, TrapAction},
     migration::MigrationCluster,
     recovery::{assert_equal_replicas, produce, segment},
     shares::all_topics,
     topics::{create_on_brokers, delete_on_the_wire, wait_for_full_isr, wait_for_preferred_leaders},
     wait_for,
 };
-use kedge_real_parts::{Host, KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
+use kedge_real_parts::{KafkaConfig, KedgeProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
 
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
 const TOPIC: &str = "reused";
@@ -26,13 +26,13 @@ fn create_and_use(cluster: &Cluster) {
     wait_for_full_isr(&bootstrap, TOPIC, SOON);
     wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
     // Each producer gives its records the same names, so those of the deleted topic would count as duplicates.
-    assert_eq!(produce(cluster, &Host::loopback(), TOPIC).judge_log(&bootstrap, SOON).faults, []);
+    assert_eq!(produce(cluster, TOPIC).judge_log(&bootstrap, SOON).faults, []);
     assert_equal_replicas(cluster, TOPIC, 1);
 }
 
 /// Gives an order, and holds the migration at a crash point until the trap is dropped.
 fn hold_at(subject: &MigrationCluster, verb: &str, place: &'static str) -> Trap {
-    let trap = Trap::set(&subject.cluster.site, place, Deed::Pause);
+    let trap = Trap::set(&subject.cluster.site, place, TrapAction::Pause);
     subject.order(verb);
     wait_for(format!("the controller at {place}"), || trap.was_passed(place));
     trap
@@ -100,7 +100,7 @@ fn external_writes_to_a_topic_znode_delete_no_records() {
     let mut loads = topics.map(|topic| {
         create_on_brokers(&bootstrap, topic, &[1], &[]);
         wait_for_full_isr(&bootstrap, topic, SOON);
-        produce(&cluster, &Host::loopback(), topic)
+        produce(&cluster, topic)
     });
     let zookeeper = cluster.zookeeper.as_ref().unwrap();
     let shell = |arguments: &[&str]| zookeeper.shell(arguments).unwrap().success().unwrap();
@@ -115,7 +115,7 @@ fn external_writes_to_a_topic_znode_delete_no_records() {
     shell(&["deleteall", &removed]);
     // The controller's requests for a later topic follow those for these writes.
     create_on_brokers(&bootstrap, "later", &[1], &[]);
-    produce(&cluster, &Host::loopback(), "later");
+    produce(&cluster, "later");
     for topic in topics {
         assert!(segment(&cluster.brokers[0].config, topic, 0).is_some(), "the log of {topic} is gone");
     }
@@ -140,7 +140,7 @@ fn only_a_leftover_replica_with_records_keeps_a_broker_on_zookeeper() {
         create_on_brokers(&bootstrap, topic, replicas, &[]);
         wait_for_full_isr(&bootstrap, topic, SOON);
     }
-    drop(produce(&subject.cluster, &Host::loopback(), "written"));
+    drop(produce(&subject.cluster, "written"));
     let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
     for path in [&format!("brokers/topics/{TOPIC}"), "brokers/topics/written", "controller"] {
         zookeeper.shell(&["deleteall", &format!("{CHROOT}/{path}")]).unwrap().success().unwrap();

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, short_sessions},
-    conductor::{Conductor, Deed, Trap},
+    conductor::Conductor,
+    crash_points::{Trap, TrapAction},
     load::Load,
     migration::{MigrationCluster, in_kraft_mode, unarmed},
     recovery::{TOPIC, assert_recovered, start_load, write_records},
@@ -208,7 +209,7 @@ fn an_undo_survives_the_death_of_the_active_controller_at_each_step() {
     for place in places {
         let connect = zookeeper(&conductor.subject).connect_string(&format!("/{place}"));
         let cluster_id = conductor.subject.cluster_id.clone();
-        let mut trap = Some(Trap::set(&site, place, Deed::Abort));
+        let mut trap = Some(Trap::set(&site, place, TrapAction::Abort));
         // The controller may die before it answers.
         conductor.subject.command("undo", &["--zookeeper", &connect, "--execute", "--cluster", &cluster_id]);
         conductor.wait_for(&mut trap);

@@ -184,7 +184,7 @@ impl World for Model {
         let phase = match self.state {
             State::ZooKeeper | State::Prepared | State::Stopped => Phase::ZooKeeper,
             State::Dual => Phase::Dual,
-            State::Final | State::Converted | State::Released | State::ApacheFollows => Phase::Final,
+            State::Final | State::Converted | State::KRaft | State::Released | State::ApacheFollows => Phase::Final,
             State::ApacheLeads | State::ApacheAlone => Phase::HandedOver,
         };
         let active_controller = match phase {

@@ -331,7 +331,7 @@ impl Builder {
             State::Final | State::Converted if is_dynamic => vec![Release, Undo],
             State::Final | State::Converted => vec![Start, Rollback, HandOver, RemoveController],
             State::ApacheFollows => vec![UpgradeQuorum, Undo],
-            State::Stopped | State::Released | State::ApacheLeads | State::ApacheAlone => return,
+            State::Stopped | State::KRaft | State::Released | State::ApacheLeads | State::ApacheAlone => return,
         };
         if self.state == State::Dual && self.scenario.route == Route::Combined {
             commands.push(Dismiss);

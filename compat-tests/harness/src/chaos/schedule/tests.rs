@@ -31,7 +31,8 @@ fn rounds_with_data_loss() -> Vec<Vec<Step>> {
 }
 
 fn is_loss(step: &Step) -> bool {
-    step.damages_records() || matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_))
+    step.action.damages_records()
+        || matches!(step.action, Action::CutPower(_) | Action::EraseLogs(_) | Action::ShortenLogs(_))
 }
 
 /// A change here also changes what the seeds of earlier failures replay.

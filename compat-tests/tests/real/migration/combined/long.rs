@@ -6,7 +6,8 @@ use kedge_harness::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, broker_properties, with_all},
-    conductor::{Conductor, Deed, Trap, Way},
+    conductor::{Conductor, Way},
+    crash_points::{Trap, TrapAction},
     handover::Handover,
     load::{Library, Load},
     many_topics::create_topics,
@@ -60,7 +61,7 @@ fn the_whole_cluster_is_stopped_and_started_in_every_state() {
             }
             return;
         };
-        let trap = Trap::set(&site, place, Deed::Pause);
+        let trap = Trap::set(&site, place, TrapAction::Pause);
         let subject = &conductor.subject;
         let place_args =
             ["--bootstrap-controller", &subject.controllers, "--execute", "--cluster", &subject.cluster_id];
@@ -240,7 +241,7 @@ fn a_voter_that_misses_a_rollback_before_the_copy_can_be_dismissed() {
     let site = TestSite::new("combined").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
     let mut subject = MigrationCluster::prepare_on_brokers(&site, THREE, &Properties::new());
-    let trap = Trap::set(&site, "fwd2-staged", Deed::Pause);
+    let trap = Trap::set(&site, "fwd2-staged", TrapAction::Pause);
     subject.order("start");
     wait_for("the state joining", || trap.was_passed("fwd2-staged"));
     let active = subject.status().unwrap().node_id() as usize - 1;

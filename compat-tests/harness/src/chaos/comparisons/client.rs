@@ -10,10 +10,11 @@ use kedge_protocol::{
     batch::{BatchBuilder, validate_crc},
     wire::Records,
 };
-use kedge_real_parts::KafkaConfig;
 
 use crate::{
-    SOON, requests,
+    SOON,
+    chaos::fixed::{BROKERS, FixedRun},
+    requests,
     topics::{create_on_brokers, describe, wait_for_full_isr, wait_for_preferred_leaders},
     wait_for, wire,
 };
@@ -42,6 +43,11 @@ impl Tally {
     }
 }
 
+/// Its only partition keeps all records, although they have old timestamps.
+pub(super) fn create_topic(bootstrap: &str, topic: &str, replicas: [i32; 3]) {
+    create_on_brokers(bootstrap, topic, &replicas, &[("retention.ms", "-1")]);
+}
+
 /// A client of a topic with one partition. It reads each record by itself, because a real consumer stops at the first damage.
 pub(super) struct Client {
     pub(super) topic: String,
@@ -52,12 +58,12 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Creates the topic, and writes [`RECORDS`] batches of one record.
-    pub(super) fn with_records(configs: &[KafkaConfig], topic: &str, replicas: [i32; 3]) -> Client {
-        let brokers: Vec<_> = configs[..3].iter().map(KafkaConfig::bootstrap).collect();
+    /// Creates the topic unless it exists, and writes [`RECORDS`] batches of one record.
+    pub(super) fn with_records(run: &FixedRun, topic: &str, replicas: [i32; 3]) -> Client {
+        let brokers = BROKERS.map(|broker| run.address(broker)).to_vec();
         // Broker 1 is asked last, because a hung disk can make its metadata stale.
         let bootstrap = brokers.iter().rev().cloned().collect::<Vec<_>>().join(",");
-        create_on_brokers(&bootstrap, topic, &replicas, &[("retention.ms", "-1")]);
+        create_topic(&bootstrap, topic, replicas);
         wait_for_full_isr(&bootstrap, topic, SOON);
         let mut client = Client { topic: topic.to_owned(), brokers, bootstrap, acknowledged: Vec::new() };
         for _ in 0..RECORDS {

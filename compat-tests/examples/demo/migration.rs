@@ -12,12 +12,11 @@ use kedge_harness::{
     cluster::{FIRST_CONTROLLER_ID, Shape},
     hooked::{Hooked, show_event},
     many_topics::{create_topics, set_broker_config},
-    migration::MigrationCluster,
+    migration::{MigrationCluster, round_trip::round_trip},
     partitions::{Producer, Topics, metadata, poll},
     recorder::{Output, Recorder, scenario},
     report::Scenario,
     topics::wait_for_full_isr,
-    walk::walk,
 };
 use kedge_real_parts::{Properties, TestSite};
 
@@ -52,7 +51,7 @@ pub(crate) fn run(site: &TestSite, partitions: Option<u32>, is_combined: bool, c
     // The run would do this only when it migrates, and the dashboard should show the time before that too.
     subject.command("monitor", &["--canary", "on", "--guard-rails", "on"]).success().unwrap();
     console.print(&format!("       Dashboard: http://{admin_address}/ui"));
-    walk(&mut recorder, &mut subject, Some(&plan), RECORDS_PER_PHASE);
+    round_trip(&mut recorder, &mut subject, Some(&plan), RECORDS_PER_PHASE);
     let name = format!("{}-migration", shared::report_name(REPORT).display());
     subject.command("report", &["--out", &name]).success().unwrap();
     console.step("Stop the clients, and check every acknowledged record");

@@ -2,7 +2,7 @@
 //! the cluster does not behave as expected. `compat-tests/README.md` explains how to run the tests.
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
-//! [`conductor`] runs one with crashes. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with [`tools`],
+//! [`crash_points`] lets a node die during one. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with [`tools`],
 //! [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
 //!
 //! - [`load`] runs clients, and [`reports`] parses their output. The [`oracle`] checks that every acknowledged record was read once, in
@@ -15,14 +15,12 @@
 //! - [`chaos`] injects network, power and disk faults under a workload, and checks the result. Its schedule is random, or a test's own.
 //! - [`apache_tests`] runs Apache Kafka's own tests.
 
-pub mod apache_move;
 pub mod apache_tests;
 mod background;
 pub mod benchmark;
 pub mod builder;
 pub mod chaos;
 pub mod cluster;
-pub mod conductor;
 pub mod controller_watch;
 pub mod crash_points;
 pub mod disk;
@@ -30,7 +28,6 @@ pub mod dynamic_quorum;
 pub mod guard;
 pub mod handover;
 pub mod hooked;
-pub mod large_walk;
 pub mod link;
 pub mod load;
 pub mod many_topics;
@@ -55,12 +52,10 @@ pub mod requests;
 pub mod restart_watch;
 pub mod secured;
 pub mod shares;
-pub mod small_walk;
 pub mod streams;
 pub mod stretch;
 pub mod tools;
 pub mod topics;
-pub mod walk;
 pub mod wire;
 
 use std::{

@@ -1,4 +1,15 @@
 //! A cluster that is set up for a migration, and the operator's commands for it.
+//!
+//! [`MigrationCluster`] runs each [`Transition`] with the real command, and waits for its end. The modules build on that:
+//!
+//! - [`supervisor`] takes the same cluster through a transition while its nodes die at crash points.
+//! - [`apache_brokers`] adds brokers that stay on Apache Kafka, and so have to be restarted.
+//! - [`round_trip`] is a whole migration and its undo under load, with a report.
+
+pub mod apache_brokers;
+pub mod round_trip;
+pub mod supervisor;
+mod transition;
 
 use std::{path::Path, time::Duration};
 
@@ -7,6 +18,7 @@ use kedge_real_parts::{
 };
 use serde_json::Value;
 
+pub use self::transition::Transition;
 use super::{
     Kedge, SOON,
     cluster::{CHROOT, Cluster, Shape, node_id},
@@ -265,11 +277,26 @@ impl MigrationCluster {
         wait_for_equal_proof(verify)
     }
 
+    /// Waits until the controller and the brokers have completed a transition, and calls `each` with every status that it polls until the
+    /// controller has.
+    pub fn wait_for_end_of(&self, transition: Transition, deadline: Duration, each: impl FnMut(&Status)) -> Status {
+        let states: &[&str] =
+            if transition == Transition::Rollback { &["zk", "prepared"] } else { &[transition.target()] };
+        let status = self.wait_for_state(states, deadline, each);
+        match transition {
+            Transition::Finalize => status,
+            _ => self.wait_until_brokers_are(transition == Transition::Migrate, deadline),
+        }
+    }
+
+    fn complete(&self, transition: Transition) {
+        self.order(transition.verb());
+        self.wait_for_end_of(transition, SOON, |_| ());
+    }
+
     /// Starts the migration, and waits until the state is `dual` and every broker follows the metadata log.
     pub fn forward(&self) {
-        self.order("start");
-        self.wait_for_state(&["dual"], SOON, |_| ());
-        self.wait_until_brokers_are(true, SOON);
+        self.complete(Transition::Migrate);
     }
 
     /// Waits until all brokers follow the metadata log, or none does.
@@ -289,15 +316,12 @@ impl MigrationCluster {
 
     /// Rolls back from `dual`, and waits until every broker is in ZooKeeper mode.
     pub fn back(&self) {
-        self.order("rollback");
-        self.wait_for_state(&["zk", "prepared"], SOON, |_| ());
-        self.wait_until_brokers_are(false, SOON);
+        self.complete(Transition::Rollback);
     }
 
     /// From `dual` to `final`.
     pub fn finalize(&self) {
-        self.order("finalize");
-        self.wait_for_state(&["final"], SOON, |_| ());
+        self.complete(Transition::Finalize);
     }
 
     /// From `final` to `dual`, in the ZooKeeper at `connect`. Every running broker has registered there afterwards.

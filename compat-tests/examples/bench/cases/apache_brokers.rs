@@ -4,9 +4,9 @@
 use std::time::Instant;
 
 use kedge_harness::{
-    apache_move::{ApacheMove, Start},
     benchmark::{Figure, System, grouped},
     load::{Library, Load},
+    migration::apache_brokers::{ApacheMigration, Start},
     node_calls,
     partitions::{Producer, TIMEOUT, Topics, poll},
     recorder::now_ms,
@@ -45,8 +45,8 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let defaults = Properties::new()
         .with("leader.imbalance.check.interval.seconds", 300)
         .with("leader.imbalance.per.broker.percentage", 10);
-    let builder = ApacheMove::builder(&subject.site, 1, BROKERS).properties(&defaults);
-    let mut cluster = ApacheMove::start(builder.each_broker(KafkaConfig::as_shipped), Start::MigrationMode);
+    let builder = ApacheMigration::builder(&subject.site, 1, BROKERS).properties(&defaults);
+    let mut cluster = ApacheMigration::start(builder.each_broker(KafkaConfig::as_shipped), Start::MigrationMode);
     if matches!(subject.system, System::Apache3 | System::Apache4) {
         cluster.operator.cluster.controllers[0].lose_disks();
     }
@@ -79,7 +79,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
 }
 
 /// From the command to dual-write mode, with the checks before the copy.
-fn migrate_with_kedge(cluster: &ApacheMove) -> Beginning {
+fn migrate_with_kedge(cluster: &ApacheMigration) -> Beginning {
     let address = [cluster.operator.controllers.clone()];
     let beginning = Beginning::now();
     node_calls::order(&address[0], &cluster.operator.cluster_id, "start").unwrap();
@@ -91,7 +91,7 @@ fn migrate_with_kedge(cluster: &ApacheMove) -> Beginning {
 }
 
 /// From the moment when all brokers are ready to dual-write mode. This controller begins by itself, so it is started last.
-fn migrate_with_apache_kafka(cluster: &ApacheMove) -> (Beginning, KafkaNode) {
+fn migrate_with_apache_kafka(cluster: &ApacheMigration) -> (Beginning, KafkaNode) {
     let config = cluster.operator.cluster.controllers[0].config.clone().as_shipped();
     let mut controller = config.format_storage(&cluster.operator.cluster_id).unwrap().start().unwrap();
     controller.process().wait_for_log_line(&["to BECOME_CONTROLLER state"], TIMEOUT).unwrap();

@@ -11,7 +11,7 @@ use kedge_harness::{
     benchmark::{Figure, System, grouped},
     cluster::Shape,
     load::{Library, Load},
-    migration::MigrationCluster,
+    migration::{MigrationCluster, Transition},
     node_calls::{self, ASK_TIMEOUT},
     partitions::{Producer, TIMEOUT, Topics, poll, seconds},
     recorder::now_ms,
@@ -37,11 +37,6 @@ const WARM_UP: usize = 1_000;
 const STEADY_RECORDS: usize = 400;
 /// Between two changes of a config.
 const PAUSE: Duration = Duration::from_millis(20);
-
-/// An order, the state that it leads to, and whom brokers follow there.
-pub(super) type Way = (&'static str, &'static str, &'static str);
-pub(super) const THERE: Way = ("start", "dual", "kraft");
-pub(super) const BACK: Way = ("rollback", "prepared", "zookeeper");
 
 /// A cluster that is ready to migrate, and the address of its active controller.
 pub(super) fn prepare(site: &TestSite) -> (MigrationCluster, String) {
@@ -70,18 +65,18 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     let mut load = Load::new(&subject.site, &moving.cluster.bootstrap(), &loaded.names);
     load.add_producer(Library::Java, RECORDS_PER_SECOND);
     load.wait_for_more(WARM_UP, TIMEOUT);
-    wait_for_end_of(&moving, BACK);
+    wait_for_end_of(&moving, Transition::Rollback);
 
     let names = [
         format!("{} partitions on three brokers: from `migrate start` to `dual`, s", grouped(topics.n_partitions())),
         "the whole rollback, s".to_owned(),
     ];
-    let ways = [THERE, BACK].into_iter().zip(names);
+    let transitions = [Transition::Migrate, Transition::Rollback].into_iter().zip(names);
     let mut figures: Vec<Figure> =
-        ways.flat_map(|(way, name)| go(&moving, &mut load, &topics.names[0], way, name)).collect();
+        transitions.flat_map(|(transition, name)| go(&moving, &mut load, &topics.names[0], transition, name)).collect();
     let migration_seconds = figures[0].value;
-    moving.order(THERE.0);
-    wait_for_end_of(&moving, THERE);
+    moving.order(Transition::Migrate.verb());
+    wait_for_end_of(&moving, Transition::Migrate);
     let all_topics = [topics.names.as_slice(), loaded.names.as_slice()].concat();
     figures.extend(lost_quorum::measure(&mut moving, &all_topics, migration_seconds));
     load.wait_for_more(STEADY_RECORDS, TIMEOUT);
@@ -89,15 +84,15 @@ fn measure(subject: &Subject) -> Vec<Figure> {
     figures
 }
 
-fn go(moving: &MigrationCluster, load: &mut Load, topic: &str, way: Way, name: String) -> [Figure; 3] {
+fn go(moving: &MigrationCluster, load: &mut Load, topic: &str, transition: Transition, name: String) -> [Figure; 3] {
     let brokers: Vec<String> = moving.cluster.brokers.iter().map(Kedge::bootstrap).collect();
     let since_ms = now_ms();
     std::thread::scope(|scope| {
         let (going, until) = mpsc::channel();
         let watch = scope.spawn(move || longest_freeze(&brokers, topic, &until));
         let took = seconds(|| {
-            moving.order(way.0);
-            wait_for_end_of(moving, way);
+            moving.order(transition.verb());
+            wait_for_end_of(moving, transition);
         });
         load.wait_for_more(STEADY_RECORDS, TIMEOUT);
         drop(going);
@@ -109,7 +104,9 @@ fn go(moving: &MigrationCluster, load: &mut Load, topic: &str, way: Way, name: S
     })
 }
 
-pub(super) fn wait_for_end_of(moving: &MigrationCluster, (_, state, authority): Way) {
+/// Unlike [`MigrationCluster::wait_for_end_of`], it starts no process, which would add to the time.
+pub(super) fn wait_for_end_of(moving: &MigrationCluster, transition: Transition) {
+    let (state, authority) = (transition.target(), transition.authority());
     let controllers: Vec<String> = moving.cluster.controllers.iter().map(|it| it.address_of("CONTROLLER")).collect();
     poll(state, || {
         let (_, status) = node_calls::active_status(&controllers)?;

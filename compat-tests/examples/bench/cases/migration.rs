@@ -8,12 +8,11 @@ use std::{
 
 use kedge_harness::{
     SOON,
-    apache_move::ApacheMove,
     benchmark::{Figure, System, grouped},
     builder::{Nodes, Unstarted},
     cluster::FIRST_CONTROLLER_ID,
     load::{Library, Load},
-    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    migration::{MigrationCluster, apache_brokers::ApacheMigration, in_kraft_mode, unarmed},
     node::{Node, Program},
     partitions::Topics,
     recorder::now_ms,
@@ -39,7 +38,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 fn measure(subject: &Subject) -> Vec<Figure> {
     let site = &subject.site;
     let program = if subject.system == System::Apache3 { APACHE } else { Program::Kedge };
-    let cluster = ApacheMove::builder(site, 1, BROKERS)
+    let cluster = ApacheMigration::builder(site, 1, BROKERS)
         .properties(&Properties::new().with("min.insync.replicas", 2))
         .program([FIRST_CONTROLLER_ID], program)
         .each_node(KafkaConfig::as_shipped)

@@ -5,14 +5,14 @@ use std::time::Duration;
 use kedge_harness::{
     benchmark::{Figure, System, grouped},
     load::{Library, Load},
-    migration::MigrationCluster,
+    migration::{MigrationCluster, Transition},
     partitions::{Producer, TIMEOUT, Topics},
     recorder::now_ms,
 };
 
 use super::{
     Case, Measure, Subject,
-    large_move::{BACK, RECORDS_PER_SECOND, THERE, Way, prepare, wait_for_end_of},
+    large_move::{RECORDS_PER_SECOND, prepare, wait_for_end_of},
 };
 use crate::nodes::wait_for_controller;
 
@@ -48,9 +48,9 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         let count = grouped(partitions);
         let multiple = cpu_percent(&moving) / few_percent;
         figures.push(Figure::less(format!("CPU with {count} partitions, as a multiple of that"), multiple));
-        figures.extend(switch(&moving, &mut load, THERE, &format!("{count} partitions migrate")));
+        figures.extend(switch(&moving, &mut load, Transition::Migrate, &format!("{count} partitions migrate")));
         std::thread::sleep(LATENCY_WINDOW);
-        figures.extend(switch(&moving, &mut load, BACK, &format!("{count} partitions roll back")));
+        figures.extend(switch(&moving, &mut load, Transition::Rollback, &format!("{count} partitions roll back")));
     }
     load.stop_producers(TIMEOUT);
     figures
@@ -64,7 +64,7 @@ fn add_idle(moving: &MigrationCluster, prefix: &str, partitions: usize) -> usize
     idle.wait_until_usable(&controller);
     // Followers that have a record of each partition are done with making it.
     idle.write_to_each(&controller, &mut Producer::new(&controller));
-    wait_for_end_of(moving, BACK);
+    wait_for_end_of(moving, Transition::Rollback);
     idle.n_partitions()
 }
 
@@ -77,11 +77,11 @@ fn cpu_percent(moving: &MigrationCluster) -> f64 {
 }
 
 /// Migrates or rolls back. Nothing else may have happened during the last [`LATENCY_WINDOW`].
-fn switch(moving: &MigrationCluster, load: &mut Load, way: Way, words: &str) -> [Figure; 2] {
+fn switch(moving: &MigrationCluster, load: &mut Load, transition: Transition, words: &str) -> [Figure; 2] {
     let since_ms = now_ms();
     let usual_ms = load.slowest_ms_since(since_ms - LATENCY_WINDOW.as_millis() as u64).max(1) as f64;
-    moving.order(way.0);
-    wait_for_end_of(moving, way);
+    moving.order(transition.verb());
+    wait_for_end_of(moving, transition);
     load.wait_for_more(FOLLOWING_RECORDS, TIMEOUT);
     let slowest_ms = load.slowest_ms_since(since_ms) as f64;
     [

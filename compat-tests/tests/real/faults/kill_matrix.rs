@@ -20,10 +20,10 @@ const JAVA_RATE: u32 = 100;
 /// Between two changes of source.
 const RECORDS_BETWEEN: usize = 60;
 
-/// A death on the way.
+/// A crash during a transition.
 #[derive(Clone, Copy)]
 struct Case {
-    way: Way,
+    transition: Transition,
     place: &'static str,
     action: TrapAction,
     /// What has to be done for the place to be passed at all.
@@ -47,88 +47,87 @@ enum Needs {
 }
 
 use Needs::{BrokerStart, Change, Election, EqualTree, Gap, Nothing};
+use Transition::{Finalize, Migrate, Rollback};
 use TrapAction::{Abort, KillBroker, WaitForAbortAt};
-use Way::{Back, Finalize, Forward};
 use kedge_harness::{
     SOON,
     cluster::{CHROOT, Shape},
-    conductor::{Conductor, Way},
     crash_points::{Trap, TrapAction},
     load::{Library, Load},
     many_topics::{create_topics, set_broker_config},
-    migration::MigrationCluster,
+    migration::{MigrationCluster, Transition, supervisor::Supervisor},
     requests,
     topics::{wait_for_full_isr, wait_for_partitions, wait_for_preferred_leaders},
     wait_for, wire,
 };
 
-const fn case(way: Way, place: &'static str, action: TrapAction, needs: Needs) -> Case {
-    Case { way, place, action, needs }
+const fn case(transition: Transition, place: &'static str, action: TrapAction, needs: Needs) -> Case {
+    Case { transition, place, action, needs }
 }
 
 /// CI runs this many of [`CASES`], and [`LAST_CASE`].
 const CASES_IN_CI: usize = 4;
 /// The copy's come first: the tree stands still only while no leader returns to where it is preferred.
 const CASES: &[Case] = &[
-    case(Forward, "fwd3-mid-copy", Abort, EqualTree),
-    case(Back, "back1-read-ahead", Abort, Nothing),
-    case(Forward, "fwd3-after-begin", Abort, EqualTree),
-    case(Back, "back2-frozen", Abort, Nothing),
-    case(Forward, "fwd0-prepared", Abort, Election),
-    case(Back, "back3-proved", Abort, Nothing),
-    case(Forward, "fwd1-ordered", Abort, Nothing),
-    case(Back, "back4-returned", Abort, Nothing),
-    case(Forward, "fwd2-claimed", Abort, Nothing),
-    case(Back, "back5-handed-over", Abort, Nothing),
-    case(Forward, "fwd4-marked", Abort, Nothing),
-    case(Back, "back6-broker-rules", Abort, Nothing),
-    case(Forward, "fwd5-broker-before-log", WaitForAbortAt("fwd5-first-broker-follows"), Nothing),
-    case(Back, "back7-before-end", Abort, Nothing),
-    case(Forward, "fwd6-all-brokers-follow", Abort, Nothing),
-    case(Back, "back1-before-intent", KillBroker(0), Nothing),
-    case(Forward, "fwd1-broker-registered", Abort, BrokerStart),
-    case(Back, "back2-frozen", KillBroker(1), Nothing),
-    case(Forward, "fwd2-relisted", KillBroker(2), Nothing),
-    case(Back, "back3-drained", KillBroker(0), Nothing),
-    case(Forward, "fwd3-copied", KillBroker(1), Nothing),
-    case(Back, "back4-before-return", KillBroker(2), Nothing),
-    case(Forward, "fwd4-before-mark", KillBroker(0), Nothing),
-    case(Back, "back5-broker-took-over", Abort, Nothing),
-    case(Forward, "fwd5-broker-on-log", Abort, Nothing),
-    case(Back, "back6-broker-before-tree", Abort, Nothing),
-    case(Forward, "fwd6-broker-amended", Abort, Nothing),
-    case(Back, "back7-ended", KillBroker(1), Nothing),
-    case(Forward, "fwd0-prepared", KillBroker(2), Election),
-    case(Back, "back3-padded", Abort, Gap),
-    case(Forward, "fwd1-before-order", Abort, Nothing),
-    case(Back, "back1-before-intent", Abort, Nothing),
-    case(Forward, "fwd2-before-staging", Abort, Nothing),
-    case(Back, "back3-drained", Abort, Nothing),
-    case(Forward, "fwd2-staged", Abort, Nothing),
-    case(Back, "back3-evened", Abort, Gap),
-    case(Forward, "fwd2-before-intent", Abort, Nothing),
-    case(Back, "back3-before-pad", Abort, Gap),
-    case(Forward, "fwd2-intent", Abort, Nothing),
-    case(Back, "back4-before-return", Abort, Nothing),
-    case(Forward, "fwd2-before-claim", Abort, Nothing),
-    case(Back, "back5-before-hand-over", Abort, Nothing),
-    case(Forward, "fwd2-relisted", Abort, Nothing),
-    case(Back, "back7-ended", Abort, Nothing),
-    case(Forward, "fwd3-copied", Abort, Nothing),
-    case(Back, "back5-broker-before-take-over", Abort, Nothing),
-    case(Forward, "fwd4-before-mark", Abort, Nothing),
-    case(Back, "back6-broker-on-tree", Abort, Nothing),
-    case(Forward, "fwd4-before-mirror", Abort, Change),
-    case(Back, "back5-handed-over", KillBroker(0), Nothing),
-    case(Forward, "fwd4-mirrored", Abort, Change),
-    case(Back, "back6-broker-rules", KillBroker(0), Nothing),
-    case(Forward, "fwd5-broker-before-log", Abort, Nothing),
-    case(Back, "back3-proved", KillBroker(2), Nothing),
-    case(Forward, "fwd3-before-copy", Abort, Nothing),
-    case(Back, "back1-intent", Abort, Nothing),
+    case(Migrate, "fwd3-mid-copy", Abort, EqualTree),
+    case(Rollback, "back1-read-ahead", Abort, Nothing),
+    case(Migrate, "fwd3-after-begin", Abort, EqualTree),
+    case(Rollback, "back2-frozen", Abort, Nothing),
+    case(Migrate, "fwd0-prepared", Abort, Election),
+    case(Rollback, "back3-proved", Abort, Nothing),
+    case(Migrate, "fwd1-ordered", Abort, Nothing),
+    case(Rollback, "back4-returned", Abort, Nothing),
+    case(Migrate, "fwd2-claimed", Abort, Nothing),
+    case(Rollback, "back5-handed-over", Abort, Nothing),
+    case(Migrate, "fwd4-marked", Abort, Nothing),
+    case(Rollback, "back6-broker-rules", Abort, Nothing),
+    case(Migrate, "fwd5-broker-before-log", WaitForAbortAt("fwd5-first-broker-follows"), Nothing),
+    case(Rollback, "back7-before-end", Abort, Nothing),
+    case(Migrate, "fwd6-all-brokers-follow", Abort, Nothing),
+    case(Rollback, "back1-before-intent", KillBroker(0), Nothing),
+    case(Migrate, "fwd1-broker-registered", Abort, BrokerStart),
+    case(Rollback, "back2-frozen", KillBroker(1), Nothing),
+    case(Migrate, "fwd2-relisted", KillBroker(2), Nothing),
+    case(Rollback, "back3-drained", KillBroker(0), Nothing),
+    case(Migrate, "fwd3-copied", KillBroker(1), Nothing),
+    case(Rollback, "back4-before-return", KillBroker(2), Nothing),
+    case(Migrate, "fwd4-before-mark", KillBroker(0), Nothing),
+    case(Rollback, "back5-broker-took-over", Abort, Nothing),
+    case(Migrate, "fwd5-broker-on-log", Abort, Nothing),
+    case(Rollback, "back6-broker-before-tree", Abort, Nothing),
+    case(Migrate, "fwd6-broker-amended", Abort, Nothing),
+    case(Rollback, "back7-ended", KillBroker(1), Nothing),
+    case(Migrate, "fwd0-prepared", KillBroker(2), Election),
+    case(Rollback, "back3-padded", Abort, Gap),
+    case(Migrate, "fwd1-before-order", Abort, Nothing),
+    case(Rollback, "back1-before-intent", Abort, Nothing),
+    case(Migrate, "fwd2-before-staging", Abort, Nothing),
+    case(Rollback, "back3-drained", Abort, Nothing),
+    case(Migrate, "fwd2-staged", Abort, Nothing),
+    case(Rollback, "back3-evened", Abort, Gap),
+    case(Migrate, "fwd2-before-intent", Abort, Nothing),
+    case(Rollback, "back3-before-pad", Abort, Gap),
+    case(Migrate, "fwd2-intent", Abort, Nothing),
+    case(Rollback, "back4-before-return", Abort, Nothing),
+    case(Migrate, "fwd2-before-claim", Abort, Nothing),
+    case(Rollback, "back5-before-hand-over", Abort, Nothing),
+    case(Migrate, "fwd2-relisted", Abort, Nothing),
+    case(Rollback, "back7-ended", Abort, Nothing),
+    case(Migrate, "fwd3-copied", Abort, Nothing),
+    case(Rollback, "back5-broker-before-take-over", Abort, Nothing),
+    case(Migrate, "fwd4-before-mark", Abort, Nothing),
+    case(Rollback, "back6-broker-on-tree", Abort, Nothing),
+    case(Migrate, "fwd4-before-mirror", Abort, Change),
+    case(Rollback, "back5-handed-over", KillBroker(0), Nothing),
+    case(Migrate, "fwd4-mirrored", Abort, Change),
+    case(Rollback, "back6-broker-rules", KillBroker(0), Nothing),
+    case(Migrate, "fwd5-broker-before-log", Abort, Nothing),
+    case(Rollback, "back3-proved", KillBroker(2), Nothing),
+    case(Migrate, "fwd3-before-copy", Abort, Nothing),
+    case(Rollback, "back1-intent", Abort, Nothing),
 ];
 
-/// The end of the walk: there is one only.
+/// The last case, because a cluster can be finalized only once.
 const LAST_CASE: Case = if cfg!(feature = "long") {
     case(Finalize, "end-final", Abort, Nothing)
 } else {
@@ -159,10 +158,10 @@ fn places_of(case: &Case) -> Vec<&'static str> {
 }
 
 #[test]
-fn every_place_of_the_sources_is_walked() {
-    let walked: BTreeSet<&str> = CASES.iter().flat_map(places_of).chain(["end-before-final", "end-final"]).collect();
+fn every_crash_point_in_the_sources_has_a_case() {
+    let covered: BTreeSet<&str> = CASES.iter().flat_map(places_of).chain(["end-before-final", "end-final"]).collect();
     let listed: BTreeSet<&str> = places(CONTROLLER_PLACES).union(&places(BROKER_PLACES)).copied().collect();
-    assert_eq!(walked, listed);
+    assert_eq!(covered, listed);
 }
 
 #[test]
@@ -191,16 +190,16 @@ fn a_controller_and_a_broker_die_at_every_step() {
 #[test]
 fn the_move_survives_every_death_on_the_way() {
     let (site, extra) = site_and_properties();
-    let walk = Walk::begin(&site, MigrationCluster::prepare_unarmed(&site, SHAPE, &extra));
-    walk.conductor.send_settings();
-    walk.through_all_places();
+    let matrix = Matrix::begin(&site, MigrationCluster::prepare_unarmed(&site, SHAPE, &extra));
+    matrix.supervisor.arm_brokers();
+    matrix.through_all_places();
 }
 
 #[cfg(feature = "long")]
 #[test]
 fn the_move_survives_every_death_of_a_broker_that_is_a_voter() {
     let (site, extra) = site_and_properties();
-    Walk::begin(&site, MigrationCluster::prepare_on_brokers(&site, SHAPE, &extra)).through_all_places();
+    Matrix::begin(&site, MigrationCluster::prepare_on_brokers(&site, SHAPE, &extra)).through_all_places();
 }
 
 fn site_and_properties() -> (TestSite, Properties) {
@@ -215,9 +214,9 @@ fn site_and_properties() -> (TestSite, Properties) {
     (site, extra)
 }
 
-struct Walk {
+struct Matrix {
     site: TestSite,
-    conductor: Conductor,
+    supervisor: Supervisor,
     load: Load,
     topics: Vec<String>,
     bootstrap: String,
@@ -226,8 +225,8 @@ struct Walk {
     began: Instant,
 }
 
-impl Walk {
-    fn begin(site: &TestSite, subject: MigrationCluster) -> Walk {
+impl Matrix {
+    fn begin(site: &TestSite, subject: MigrationCluster) -> Matrix {
         let bootstrap = subject.cluster.bootstrap();
         let topics = create_topics(site, &bootstrap, "orders", N_TOPICS, PARTITIONS, SHAPE.n_brokers);
         let mut load = Load::new(site, &bootstrap, &topics);
@@ -243,9 +242,9 @@ impl Walk {
                 load.latencies().len() == 2
             });
         }
-        Walk {
+        Matrix {
             site: site.clone(),
-            conductor: Conductor::new(subject),
+            supervisor: Supervisor::new(subject),
             load,
             topics,
             bootstrap,
@@ -262,7 +261,7 @@ impl Walk {
             None => *index < CASES_IN_CI || cfg!(feature = "long"),
         };
         for (_, case) in CASES.iter().enumerate().filter(is_wanted) {
-            self.go_to_origin(case.way);
+            self.go_to_origin(case.transition);
             self.die(case);
         }
         self.go_to_origin(Finalize);
@@ -272,16 +271,16 @@ impl Walk {
     }
 
     fn has_separate_controllers(&self) -> bool {
-        !self.conductor.subject.cluster.controllers.is_empty()
+        !self.supervisor.subject.cluster.controllers.is_empty()
     }
 
-    /// To where a change of source that way begins, without a death.
-    fn go_to_origin(&mut self, way: Way) {
-        self.conductor.go(if way == Forward { Back } else { Forward }, &mut None);
+    /// Takes the cluster to the state in which this transition begins, without a crash.
+    fn go_to_origin(&mut self, transition: Transition) {
+        self.supervisor.go(if transition == Migrate { Rollback } else { Migrate }, &mut None);
     }
 
     fn die(&mut self, case: &Case) {
-        let Case { way, place, action, needs, .. } = *case;
+        let Case { transition, place, action, needs, .. } = *case;
         self.load.wait_for_more(RECORDS_BETWEEN, SOON);
         // The comparison pauses all voters. If they are brokers, their znodes would expire meanwhile.
         let tree_before = (needs == EqualTree && self.has_separate_controllers()).then(|| self.tree());
@@ -297,26 +296,26 @@ impl Walk {
         if let Some(before) = tree_before {
             self.compare_at_death(&before, &mut trap);
         }
-        let went = self.conductor.go(way, &mut trap);
+        let completion = self.supervisor.go(transition, &mut trap);
         if needs == Change {
             self.change(&mut trap);
         }
         // Some crash points come after the state has changed. The node that died there has to restart.
-        self.conductor.wait_for(&mut trap);
-        self.conductor.go(way, &mut trap);
+        self.supervisor.wait_for(&mut trap);
+        self.supervisor.go(transition, &mut trap);
         let recovery = trap.as_ref().and_then(|trap| trap.hit).map_or(0.0, |hit| hit.elapsed().as_secs_f32());
         println!(
             "{:>6.1} s  {place:<30} {action:?}: {} orders, {:.1} s, {recovery:.1} s after the death",
             self.began.elapsed().as_secs_f32(),
-            went.n_orders,
-            went.elapsed.as_secs_f32(),
+            completion.n_orders,
+            completion.elapsed.as_secs_f32(),
         );
         if !UNCOMMITTED.contains(&place) {
-            assert!(went.n_orders <= 1, "{place}: the order was in the log, and was needed again");
+            assert!(completion.n_orders <= 1, "{place}: the order was in the log, and was needed again");
         }
         drop(trap);
-        if way == Forward {
-            self.conductor.wait_until_equal();
+        if transition == Migrate {
+            self.supervisor.wait_until_equal();
         }
         if IN_THE_COPY.contains(&place) {
             self.copies_aborted += 1;
@@ -326,22 +325,22 @@ impl Walk {
 
     /// The active controller is killed: another one begins to rule.
     fn elect_another(&mut self, trap: &mut Option<Trap>) {
-        let index = wait_for("an active controller", || self.conductor.active_index());
-        let voters = self.conductor.subject.voters_mut();
+        let index = wait_for("an active controller", || self.supervisor.active_index());
+        let voters = self.supervisor.subject.voters_mut();
         voters[index].kill();
         voters[index].respawn();
-        self.conductor.wait_for(trap);
+        self.supervisor.wait_for(trap);
     }
 
     fn restart_broker(&mut self, trap: &mut Option<Trap>) {
-        self.conductor.subject.cluster.brokers[2].kill();
-        self.conductor.start_broker_again(2);
-        self.conductor.wait_for(trap);
+        self.supervisor.subject.cluster.brokers[2].kill();
+        self.supervisor.start_broker_again(2);
+        self.supervisor.wait_for(trap);
     }
 
     /// A broker dies and comes back while ZooKeeper is away: several changes of each partition come to the tree as one.
     fn make_gap(&mut self) {
-        let subject = &mut self.conductor.subject;
+        let subject = &mut self.supervisor.subject;
         subject.stop_zookeeper();
         subject.cluster.brokers[1].kill();
         let topic = &self.topics[0];
@@ -350,8 +349,8 @@ impl Walk {
         wait_for_full_isr(&self.bootstrap, topic, SOON);
         // The dual-write of the first change may already be waiting for ZooKeeper, so a third change is needed.
         wait_for_preferred_leaders(&self.bootstrap, topic, SOON);
-        self.conductor.subject.cluster.zookeeper.as_mut().unwrap().restart_all().unwrap();
-        self.conductor.wait_until_equal();
+        self.supervisor.subject.cluster.zookeeper.as_mut().unwrap().restart_all().unwrap();
+        self.supervisor.wait_until_equal();
     }
 
     fn change(&mut self, trap: &mut Option<Trap>) {
@@ -366,28 +365,28 @@ impl Walk {
     /// Makes a change that the active controller must write to ZooKeeper, and waits until that node has died and recovered. It is also a
     /// broker, so a client that needs all brokers has to wait for its restart.
     fn let_the_voter_die(&mut self, trap: &mut Option<Trap>) {
-        let broker = self.conductor.subject.cluster.brokers[0].bootstrap();
+        let broker = self.supervisor.subject.cluster.brokers[0].bootstrap();
         let request = requests::create_topic(&format!("change-{}", self.changes));
         // This broker may be the node that dies. If the request has no effect and no node dies, the wait fails.
         let _ = wire::call(&broker, 4, &request, SOON);
-        self.conductor.wait_for(trap);
-        self.conductor.go(Forward, trap);
+        self.supervisor.wait_for(trap);
+        self.supervisor.go(Migrate, trap);
     }
 
     /// Orders the start, and compares the tree at the moment of death with the tree before: the claim's nodes are all that
     /// differs. The other controllers stand still meanwhile.
     fn compare_at_death(&mut self, before: &[String], trap: &mut Option<Trap>) {
-        let (active, _) = wait_for("an active controller", || self.conductor.status());
-        let cluster_id = self.conductor.subject.cluster_id.clone();
+        let (active, _) = wait_for("an active controller", || self.supervisor.status());
+        let cluster_id = self.supervisor.subject.cluster_id.clone();
         // The leader dies before it can answer.
         let order = std::thread::spawn(move || kedge_harness::node_calls::order(&active, &cluster_id, "start"));
         let trap = trap.as_mut().unwrap();
         wait_for("death in the copy", || trap.was_passed(trap.place));
-        for controller in &mut self.conductor.subject.cluster.controllers {
+        for controller in &mut self.supervisor.subject.cluster.controllers {
             controller.process.pause();
         }
         assert_eq!(self.tree(), before, "the tree with a copy that died at {}", trap.place);
-        for controller in &mut self.conductor.subject.cluster.controllers {
+        for controller in &mut self.supervisor.subject.cluster.controllers {
             controller.process.resume();
         }
         println!("the order was answered with {:?}", order.join().unwrap());
@@ -395,7 +394,7 @@ impl Walk {
 
     /// Every znode but the claim's, with its data.
     fn tree(&self) -> Vec<String> {
-        let connect = self.conductor.subject.cluster.zookeeper.as_ref().unwrap().connect_string("");
+        let connect = self.supervisor.subject.cluster.zookeeper.as_ref().unwrap().connect_string("");
         let shell = |input: String| {
             let run = JavaTool::zookeeper_shell(&self.site, &connect).input(input).deadline(SOON).run();
             run.unwrap().success().unwrap()
@@ -414,7 +413,7 @@ impl Walk {
     /// The leaders after those that died in a copy have said so in the log, each time.
     fn assert_aborted(&mut self) {
         let inner = if self.has_separate_controllers() { "" } else { "__kedge_voter-0" };
-        let log_dir = self.conductor.subject.voters_mut()[0].config.log_dir().join(inner);
+        let log_dir = self.supervisor.subject.voters_mut()[0].config.log_dir().join(inner);
         let file = log_dir.join("__cluster_metadata-0/00000000000000000000.log").display().to_string();
         let args = ["dump-log", "--cluster-metadata-decoder", "--files", &file];
         let dumped = KedgeProcess::run(&self.site, args, SOON).unwrap().success().unwrap();

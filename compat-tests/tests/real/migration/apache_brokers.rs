@@ -8,9 +8,9 @@ mod long;
 
 use kedge_harness::{
     SOON,
-    apache_move::{ApacheMove, Start},
     cluster::{CHROOT, controller_id},
     load::{Library, Load},
+    migration::apache_brokers::{ApacheMigration, Start},
     page::Page,
     recovery::{PARTITIONS, TOPIC, assert_equal_segments},
     topics::{create_in_sync, create_on_the_wire, delete_on_the_wire},
@@ -22,7 +22,7 @@ const KAFKA_4: Start = Start::KRaftMode(ClassPath::Kafka4_4_0);
 
 /// A cluster under load, whose operator follows the page.
 struct Journey {
-    subject: ApacheMove,
+    subject: ApacheMigration,
     page: Page,
     load: Load,
     /// Counts the checks, and names the topic that each creates.
@@ -31,11 +31,11 @@ struct Journey {
 
 impl Journey {
     fn new(name: &str, n_controllers: usize, n_brokers: usize, start: Start, extra: &Properties) -> Journey {
-        let builder = ApacheMove::builder(&TestSite::new(name).unwrap(), n_controllers, n_brokers);
-        Journey::of(ApacheMove::start(builder.properties(extra), start))
+        let builder = ApacheMigration::builder(&TestSite::new(name).unwrap(), n_controllers, n_brokers);
+        Journey::of(ApacheMigration::start(builder.properties(extra), start))
     }
 
-    fn of(mut subject: ApacheMove) -> Journey {
+    fn of(mut subject: ApacheMigration) -> Journey {
         let bootstrap = subject.bootstrap();
         create_in_sync(&bootstrap, TOPIC, (PARTITIONS, subject.brokers.len() as i16), &[]);
         let mut load = Load::new(subject.site(), &bootstrap, &[TOPIC.to_owned()]);

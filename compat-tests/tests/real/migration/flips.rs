@@ -10,10 +10,9 @@ use std::{
 use kedge_harness::{
     Kedge, SOON,
     cluster::Shape,
-    conductor::{Conductor, Way},
     load::{Library, Load},
     many_topics::create_topics,
-    migration::MigrationCluster,
+    migration::{MigrationCluster, Transition, supervisor::Supervisor},
     topics::wait_for_full_isr,
     wait_for,
 };
@@ -53,16 +52,16 @@ fn many_changes_of_source_under_load_are_not_noticed() {
         if empty.is_empty() { Ok(()) } else { Err(format!("{empty:?}")) }
     });
     wait_for_full_isr(&bootstrap, "__consumer_offsets", SOON);
-    let mut conductor = Conductor::new(subject);
-    conductor.go(Way::Back, &mut None);
+    let mut supervisor = Supervisor::new(subject);
+    supervisor.go(Transition::Rollback, &mut None);
 
-    calm(&mut conductor, &mut load);
-    overtake(&mut conductor, &mut load, KILLED_BROKERS[2]);
+    calm(&mut supervisor, &mut load);
+    overtake(&mut supervisor, &mut load, KILLED_BROKERS[2]);
     for victim in KILLED_BROKERS {
-        let before = leader_epochs(&conductor.subject.cluster.brokers);
-        flip_without(&mut conductor, &mut load, victim);
+        let before = leader_epochs(&supervisor.subject.cluster.brokers);
+        flip_without(&mut supervisor, &mut load, victim);
         wait_for_full_isr(&bootstrap, &topics[0], SOON);
-        let after = leader_epochs(&conductor.subject.cluster.brokers);
+        let after = leader_epochs(&supervisor.subject.cluster.brokers);
         for (replica, epochs) in &after {
             assert!(epochs.is_sorted(), "{replica}: leader epochs {epochs:?}");
             assert!(epochs.starts_with(&before[replica]), "{replica}: {:?} became {epochs:?}", before[replica]);
@@ -86,9 +85,9 @@ struct Unchanged {
 }
 
 impl Unchanged {
-    fn now(conductor: &Conductor, load: &mut Load) -> Unchanged {
+    fn now(supervisor: &Supervisor, load: &mut Load) -> Unchanged {
         load.update();
-        let brokers = &conductor.subject.cluster.brokers;
+        let brokers = &supervisor.subject.cluster.brokers;
         Unchanged {
             leader_epochs: leader_epochs(brokers),
             incidents: brokers.iter().map(incidents).enumerate().collect(),
@@ -98,55 +97,55 @@ impl Unchanged {
     }
 }
 
-fn calm(conductor: &mut Conductor, load: &mut Load) {
-    let before = Unchanged::now(conductor, load);
+fn calm(supervisor: &mut Supervisor, load: &mut Load) {
+    let before = Unchanged::now(supervisor, load);
     let began = Instant::now();
     let mut slowest = Duration::ZERO;
     for round in 1..=CALM_ROUNDS {
-        for way in [Way::Forward, Way::Back] {
-            let went = conductor.go(way, &mut None);
-            assert_eq!(went.n_orders, 1, "{way:?} in round {round}");
-            slowest = slowest.max(went.elapsed);
+        for transition in [Transition::Migrate, Transition::Rollback] {
+            let completion = supervisor.go(transition, &mut None);
+            assert_eq!(completion.n_orders, 1, "{transition:?} in round {round}");
+            slowest = slowest.max(completion.elapsed);
             load.wait_for_more(RECORDS_BETWEEN, SOON);
-            if way == Way::Forward && round % 5 == 0 {
-                conductor.wait_until_equal();
+            if transition == Transition::Migrate && round % 5 == 0 {
+                supervisor.wait_until_equal();
             }
         }
     }
     let flips = 2 * CALM_ROUNDS;
     let (elapsed, slowest) = (began.elapsed().as_secs_f32(), slowest.as_secs_f32());
     println!("{flips} flips in {elapsed:.1} s, the slowest {slowest:.1} s");
-    for broker in conductor.brokers().unwrap() {
+    for broker in supervisor.brokers().unwrap() {
         assert_eq!(broker["source_switches"], flips, "{broker}");
     }
-    assert_eq!(Unchanged::now(conductor, load), before);
+    assert_eq!(Unchanged::now(supervisor, load), before);
 }
 
 /// A broker that was killed serves again and waits for the session of its former process to end before it can register in
 /// ZooKeeper: the move overtakes it. Its ephemeral has to be there all the same before the way back.
-fn overtake(conductor: &mut Conductor, load: &mut Load, victim: usize) {
+fn overtake(supervisor: &mut Supervisor, load: &mut Load, victim: usize) {
     let began = Instant::now();
-    conductor.subject.cluster.brokers[victim].kill();
-    conductor.start_broker_again(victim);
-    wait_for("the broker's answer", || conductor.brokers().map(|_| ()));
-    conductor.go(Way::Forward, &mut None);
-    let broker = &mut conductor.subject.cluster.brokers[victim];
+    supervisor.subject.cluster.brokers[victim].kill();
+    supervisor.start_broker_again(victim);
+    wait_for("the broker's answer", || supervisor.brokers().map(|_| ()));
+    supervisor.go(Transition::Migrate, &mut None);
+    let broker = &mut supervisor.subject.cluster.brokers[victim];
     broker.process.wait_for_log_line(&["registered in ZooKeeper in addition to the quorum"], SOON).unwrap();
     load.wait_for_more(RECORDS_BETWEEN, SOON);
-    conductor.go(Way::Back, &mut None);
+    supervisor.go(Transition::Rollback, &mut None);
     println!("there and back with broker {} overtaken: {:.1} s", victim + 1, began.elapsed().as_secs_f32());
 }
 
 /// There and back, and the broker dies on the way there and on the way back.
-fn flip_without(conductor: &mut Conductor, load: &mut Load, victim: usize) {
+fn flip_without(supervisor: &mut Supervisor, load: &mut Load, victim: usize) {
     let began = Instant::now();
-    for way in [Way::Forward, Way::Back] {
-        conductor.subject.cluster.brokers[victim].kill();
-        conductor.start_broker_again(victim);
-        conductor.go(way, &mut None);
+    for transition in [Transition::Migrate, Transition::Rollback] {
+        supervisor.subject.cluster.brokers[victim].kill();
+        supervisor.start_broker_again(victim);
+        supervisor.go(transition, &mut None);
         load.wait_for_more(RECORDS_BETWEEN, SOON);
     }
-    wait_for("the killed broker's answer", || conductor.brokers().map(|_| ()));
+    wait_for("the killed broker's answer", || supervisor.brokers().map(|_| ()));
     println!("there and back while broker {} dies: {:.1} s", victim + 1, began.elapsed().as_secs_f32());
 }
 

@@ -5,8 +5,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{Shape, short_sessions},
     load::Load,
-    migration::{MigrationCluster, in_kraft_mode},
-    small_walk::small_walk,
+    migration::{MigrationCluster, in_kraft_mode, round_trip::small_round_trip},
     topics::{create_topic, list_topics, wait_for_full_isr},
     wait_for,
 };
@@ -16,7 +15,7 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers
 
 #[test]
 fn forward_back_forward_and_finalize_under_load() {
-    small_walk(SHAPE, ZooKeeperVersion::V3_9_5);
+    small_round_trip(SHAPE, ZooKeeperVersion::V3_9_5);
 }
 
 /// The ZooKeeper of clusters that were never touched; `long_zookeeper_versions.rs` has those between. In CI,
@@ -24,7 +23,7 @@ fn forward_back_forward_and_finalize_under_load() {
 #[cfg(feature = "long")]
 #[test]
 fn forward_back_forward_and_finalize_on_zookeeper_3_4() {
-    small_walk(SHAPE, ZooKeeperVersion::V3_4_14);
+    small_round_trip(SHAPE, ZooKeeperVersion::V3_4_14);
 }
 
 #[test]

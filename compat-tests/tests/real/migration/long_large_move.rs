@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use kedge_harness::large_walk::large_walk;
+use super::large_move::assert_never_long_without_a_controller;
 
 #[test]
 fn five_thousand_topics_are_never_without_a_controller_for_long() {
-    large_walk("long_large_move", 5_000, Duration::from_secs(3));
+    assert_never_long_without_a_controller("long_large_move", 5_000, Duration::from_secs(3));
 }

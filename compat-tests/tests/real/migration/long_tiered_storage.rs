@@ -4,8 +4,8 @@
 use std::path::{Path, PathBuf};
 
 use kedge_harness::{
-    apache_move::{ApacheMove, Start},
     load::client_source,
+    migration::apache_brokers::{ApacheMigration, Start},
     offline::OfflineCluster,
     tools::{produce_lines, try_tool},
     topics::{create_on_the_wire, delete_on_the_wire},
@@ -108,8 +108,8 @@ fn the_offline_conversion_keeps_remote_records() {
 fn a_migration_of_apache_brokers_keeps_remote_records() {
     let site = TestSite::new("tiered-live").unwrap();
     let remote = RemoteStorage::new(&site);
-    let builder = ApacheMove::builder(&site, 1, 1).each_broker(|config| remote.enable_on(config));
-    let mut subject = ApacheMove::start(builder, Start::MigrationMode);
+    let builder = ApacheMigration::builder(&site, 1, 1).each_broker(|config| remote.enable_on(config));
+    let mut subject = ApacheMigration::start(builder, Start::MigrationMode);
     let bootstrap = subject.bootstrap();
     remote.fill(subject.config(1), TOPIC);
     remote.assert_first_record_is_read(&bootstrap, "before the migration");

@@ -5,10 +5,9 @@ use std::collections::BTreeSet;
 use kedge_harness::{
     Kedge, SOON,
     cluster::{CHROOT, Shape, short_sessions},
-    conductor::Conductor,
     crash_points::{Trap, TrapAction},
     load::Load,
-    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    migration::{MigrationCluster, in_kraft_mode, supervisor::Supervisor, unarmed},
     recovery::{TOPIC, assert_recovered, start_load, write_records},
     secured::ACL_AUTHORIZER,
     tools::run_tool,
@@ -202,33 +201,33 @@ fn an_undo_survives_the_death_of_the_active_controller_at_each_step() {
     let site = TestSite::new("undo_kills").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
     let (subject, load) = finalized(&site, &Properties::new());
-    let mut conductor = Conductor::new(subject);
+    let mut supervisor = Supervisor::new(subject);
     let quoted = CRASH_POINTS.lines().filter_map(|line| line.split('"').nth(1));
     let places: BTreeSet<&str> = quoted.filter(|place| place.starts_with("undo-")).collect();
     assert_eq!(places.len(), 7);
     for place in places {
-        let connect = zookeeper(&conductor.subject).connect_string(&format!("/{place}"));
-        let cluster_id = conductor.subject.cluster_id.clone();
+        let connect = zookeeper(&supervisor.subject).connect_string(&format!("/{place}"));
+        let cluster_id = supervisor.subject.cluster_id.clone();
         let mut trap = Some(Trap::set(&site, place, TrapAction::Abort));
         // The controller may die before it answers.
-        conductor.subject.command("undo", &["--zookeeper", &connect, "--execute", "--cluster", &cluster_id]);
-        conductor.wait_for(&mut trap);
+        supervisor.subject.command("undo", &["--zookeeper", &connect, "--execute", "--cluster", &cluster_id]);
+        supervisor.wait_for(&mut trap);
         wait_for("the dead controller runs again", || {
-            conductor.tend(&mut trap);
-            conductor.subject.cluster.controllers.iter_mut().all(|controller| controller.process.is_running())
+            supervisor.tend(&mut trap);
+            supervisor.subject.cluster.controllers.iter_mut().all(|controller| controller.process.is_running())
         });
         if place == "undo-before-order" {
-            conductor.subject.undo(&connect);
+            supervisor.subject.undo(&connect);
         }
-        conductor.subject.wait_for_state(&["dual"], SOON, |_| ());
-        conductor.wait_until_equal();
+        supervisor.subject.wait_for_state(&["dual"], SOON, |_| ());
+        supervisor.wait_until_equal();
         wait_for(format!("the brokers' znodes after {place}"), || {
-            let ids = zookeeper(&conductor.subject).children(&format!("/{place}/brokers/ids")).unwrap();
+            let ids = zookeeper(&supervisor.subject).children(&format!("/{place}/brokers/ids")).unwrap();
             ids.is_some_and(|ids| ids.len() == SHAPE.n_brokers)
         });
-        wait_for("finalize is allowed", || conductor.subject.try_order("finalize"));
+        wait_for("finalize is allowed", || supervisor.subject.try_order("finalize"));
     }
-    let mut subject = conductor.subject;
+    let mut subject = supervisor.subject;
     subject.undo(&zookeeper(&subject).connect_string("/last"));
     subject.back();
     assert_recovered(&mut subject.cluster, load);

@@ -51,11 +51,11 @@ fn order<'a>(bootstrap: &str, partitions: impl Iterator<Item = (i32, &'a [i32])>
     assert!(results.all(|partition| partition.error_code == 0), "{answer:?}");
 }
 
-/// Brokers that a partition is coming to, and those that it leaves.
-type Way = (Vec<i32>, Vec<i32>);
+/// The replicas that a reassignment adds to a partition, and those that it removes.
+type AddingAndRemoving = (Vec<i32>, Vec<i32>);
 
 /// What whoever rules says of each partition that moves.
-fn moving(bootstrap: &str) -> Result<Vec<Way>, String> {
+fn moving(bootstrap: &str) -> Result<Vec<AddingAndRemoving>, String> {
     let answer = ask(bootstrap, &ListPartitionReassignmentsRequest::default(), |answer| answer.error_code)?;
     let partitions = answer.topics.into_iter().flat_map(|topic| topic.partitions);
     Ok(partitions.map(|partition| (partition.adding_replicas, partition.removing_replicas)).collect())

@@ -16,7 +16,7 @@ fn is_rolled_back(status: &Value) -> bool {
 }
 
 /// Restarts broker 1 behind a slow link to ZooKeeper, so that it loses every election in which another broker takes part.
-fn slow_down_broker_1(subject: &mut ApacheMove) -> Link {
+fn slow_down_broker_1(subject: &mut ApacheMigration) -> Link {
     let server = subject.zookeeper().server_address(0);
     let link = Link::with_delay(subject.site(), server, Duration::from_millis(50));
     subject.configs[0] = subject.config(1).clone().with("zookeeper.connect", format!("{}{CHROOT}", link.address));
@@ -24,7 +24,7 @@ fn slow_down_broker_1(subject: &mut ApacheMove) -> Link {
     link
 }
 
-fn migrate(subject: &ApacheMove) {
+fn migrate(subject: &ApacheMigration) {
     subject.execute("start");
     wait_for("a rollback is allowed", || subject.operator.command("rollback", &[]).success());
 }
@@ -52,7 +52,7 @@ fn the_election_is_repeated_until_another_broker_wins() {
 #[test]
 fn an_election_that_every_broker_misses_is_prompted_again() {
     let site = TestSite::new("missed_election").unwrap();
-    let mut subject = ApacheMove::start(ApacheMove::builder(&site, 1, 1), Start::MigrationMode);
+    let mut subject = ApacheMigration::start(ApacheMigration::builder(&site, 1, 1), Start::MigrationMode);
     let _link = slow_down_broker_1(&mut subject);
     migrate(&subject);
 
@@ -72,7 +72,7 @@ fn an_election_that_every_broker_misses_is_prompted_again() {
 #[test]
 fn the_only_broker_is_reported_until_it_restarts() {
     let site = TestSite::new("deposed_only_broker").unwrap();
-    let mut subject = ApacheMove::start(ApacheMove::builder(&site, 1, 1), Start::MigrationMode);
+    let mut subject = ApacheMigration::start(ApacheMigration::builder(&site, 1, 1), Start::MigrationMode);
     migrate(&subject);
     let args = ["--execute", "--cluster", &subject.operator.cluster_id, "--wait"];
     let output = subject.operator.command("rollback", &args).success().unwrap();

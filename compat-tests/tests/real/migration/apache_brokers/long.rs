@@ -332,9 +332,9 @@ fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
     let site = TestSite::new("apache_mixed").unwrap();
     let authorizer =
         Properties::new().with("authorizer.class.name", ACL_AUTHORIZER).with("super.users", "User:ANONYMOUS");
-    let builder = ApacheMove::builder(&site, 1, 2).properties(&authorizer).program([1], Program::Kedge);
+    let builder = ApacheMigration::builder(&site, 1, 2).properties(&authorizer).program([1], Program::Kedge);
     let builder = builder.each_broker(|config| config.with("inter.broker.protocol.version", "3.4"));
-    let mut journey = Journey::of(ApacheMove::start(builder, Start::MigrationMode));
+    let mut journey = Journey::of(ApacheMigration::start(builder, Start::MigrationMode));
     journey.subject.operator.preflight_finds(&["KM421"]);
     journey.subject.execute("start");
     journey.assert_healthy();
@@ -368,9 +368,9 @@ fn kedge_and_apache_kafka_with_an_old_protocol_version_migrate_together() {
 #[test]
 fn every_reason_to_wait_is_named_and_apache_kafka_3_7_migrates_with_two_log_directories() {
     let site = TestSite::new("apache_3_7").unwrap();
-    let builder = ApacheMove::builder(&site, 1, 2).properties(&short_sessions()).log_dirs(2);
+    let builder = ApacheMigration::builder(&site, 1, 2).properties(&short_sessions()).log_dirs(2);
     let builder = builder.program([1, 2], Program::Apache(ClassPath::Kafka3_7_1));
-    let mut journey = Journey::of(ApacheMove::start(builder, Start::ZooKeeperMode));
+    let mut journey = Journey::of(ApacheMigration::start(builder, Start::ZooKeeperMode));
     // This must show before the brokers restart: in migration mode, they would need another restart after the quorum is formatted again.
     journey.subject.operator.preflight_finds(&["KM202", "KM303", "KM419"]);
 
@@ -434,12 +434,12 @@ fn a_secured_cluster_keeps_its_users_and_acls() {
         .with("listener.name.secure.plain.sasl.jaas.config", &node)
         .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"));
     let ports = [site.next_port(), site.next_port()];
-    let builder = ApacheMove::builder(&site, 1, 2).properties(&secured).each_broker(|config| {
+    let builder = ApacheMigration::builder(&site, 1, 2).properties(&secured).each_broker(|config| {
         let secure = ports[node_id(&config) as usize - 1];
         let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{secure}", config.bootstrap());
         config.with("listeners", listeners)
     });
-    let mut subject = ApacheMove::start(builder, Start::MigrationMode);
+    let mut subject = ApacheMigration::start(builder, Start::MigrationMode);
     subject.operator.log_in_with(credentials.client_file(Login::Password("PLAIN", "node", "hare")).as_ref());
     let mut journey = Journey::of(subject);
     let wait_for_topics = |login, expected: &str| {

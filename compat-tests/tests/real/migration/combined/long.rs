@@ -6,12 +6,11 @@ use kedge_harness::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, broker_properties, with_all},
-    conductor::{Conductor, Way},
     crash_points::{Trap, TrapAction},
     handover::Handover,
     load::{Library, Load},
     many_topics::create_topics,
-    migration::MigrationCluster,
+    migration::{MigrationCluster, Transition, supervisor::Supervisor},
     node_calls,
     recorder::now_ms,
     secured::{Credentials, Login, PLAIN, SCRAM},
@@ -43,57 +42,57 @@ fn restart_all(brokers: &mut [Kedge], kills: bool) {
 fn the_whole_cluster_is_stopped_and_started_in_every_state() {
     let site = TestSite::new("combined").unwrap();
     KedgeProcess::use_crash_points(&site).unwrap();
-    let mut conductor = Conductor::new(MigrationCluster::prepare_on_brokers(&site, THREE, &min_isr_2()));
-    let mut load = start_load(&conductor.subject);
-    let bootstrap = conductor.subject.cluster.bootstrap();
-    let mut settle = |conductor: &Conductor, state: &str| {
-        conductor.subject.wait_for_state(&[state], SOON * 2, |_| ());
-        conductor.subject.wait_until_brokers_are(state != "prepared", SOON);
+    let mut supervisor = Supervisor::new(MigrationCluster::prepare_on_brokers(&site, THREE, &min_isr_2()));
+    let mut load = start_load(&supervisor.subject);
+    let bootstrap = supervisor.subject.cluster.bootstrap();
+    let mut settle = |supervisor: &Supervisor, state: &str| {
+        supervisor.subject.wait_for_state(&[state], SOON * 2, |_| ());
+        supervisor.subject.wait_until_brokers_are(state != "prepared", SOON);
         all_in_sync(&bootstrap);
         load.wait_for_more(100, SOON);
     };
-    let mut restart_in = |conductor: &mut Conductor, state: &str, place: Option<(&'static str, &[&str], &str)>| {
+    let mut restart_in = |supervisor: &mut Supervisor, state: &str, place: Option<(&'static str, &[&str], &str)>| {
         println!("restarting in {state}");
         let Some((place, command, reached)) = place else {
             for kills in [false, true] {
-                restart_all(&mut conductor.subject.cluster.brokers, kills);
-                settle(conductor, state);
+                restart_all(&mut supervisor.subject.cluster.brokers, kills);
+                settle(supervisor, state);
             }
             return;
         };
         let trap = Trap::set(&site, place, TrapAction::Pause);
-        let subject = &conductor.subject;
+        let subject = &supervisor.subject;
         let place_args =
             ["--bootstrap-controller", &subject.controllers, "--execute", "--cluster", &subject.cluster_id];
         let args = ["migrate"].iter().chain(command).chain(&place_args);
         let mut order = KedgeProcess::start(&site, "order", args, site.directory()).unwrap();
         wait_for(place, || trap.was_passed(place));
         order.kill_hard();
-        restart_all(&mut conductor.subject.cluster.brokers, true);
+        restart_all(&mut supervisor.subject.cluster.brokers, true);
         drop(trap);
-        settle(conductor, reached);
+        settle(supervisor, reached);
     };
-    restart_in(&mut conductor, "prepared", None);
-    restart_in(&mut conductor, "joining", Some(("fwd2-staged", &["start"], "dual")));
-    restart_in(&mut conductor, "rolling-back", Some(("back3-proved", &["rollback"], "prepared")));
-    restart_in(&mut conductor, "copying", Some(("fwd3-copied", &["start"], "dual")));
-    restart_in(&mut conductor, "rolling-back", Some(("back4-returned", &["rollback"], "prepared")));
-    restart_in(&mut conductor, "copying", Some(("fwd2-claimed", &["start"], "dual")));
-    restart_in(&mut conductor, "dual", None);
-    conductor.wait_until_equal();
-    conductor.go(Way::Finalize, &mut None);
-    conductor.subject.stop_zookeeper();
-    restart_in(&mut conductor, "final", None);
-    let empty = conductor.subject.replace_zookeeper();
-    restart_in(&mut conductor, "undoing", Some(("undo-claimed", &["undo", "--zookeeper", &empty], "dual")));
-    conductor.go(Way::Back, &mut None);
-    conductor.subject.connect = empty;
-    restart_in(&mut conductor, "prepared", None);
+    restart_in(&mut supervisor, "prepared", None);
+    restart_in(&mut supervisor, "joining", Some(("fwd2-staged", &["start"], "dual")));
+    restart_in(&mut supervisor, "rolling-back", Some(("back3-proved", &["rollback"], "prepared")));
+    restart_in(&mut supervisor, "copying", Some(("fwd3-copied", &["start"], "dual")));
+    restart_in(&mut supervisor, "rolling-back", Some(("back4-returned", &["rollback"], "prepared")));
+    restart_in(&mut supervisor, "copying", Some(("fwd2-claimed", &["start"], "dual")));
+    restart_in(&mut supervisor, "dual", None);
+    supervisor.wait_until_equal();
+    supervisor.go(Transition::Finalize, &mut None);
+    supervisor.subject.stop_zookeeper();
+    restart_in(&mut supervisor, "final", None);
+    let empty = supervisor.subject.replace_zookeeper();
+    restart_in(&mut supervisor, "undoing", Some(("undo-claimed", &["undo", "--zookeeper", &empty], "dual")));
+    supervisor.go(Transition::Rollback, &mut None);
+    supervisor.subject.connect = empty;
+    restart_in(&mut supervisor, "prepared", None);
 
-    assert!(conductor.subject.cluster.brokers.iter().all(|it| it.config.log_dir().join(METADATA_LOG).is_file()));
-    conductor.subject.dismiss_voters().success().unwrap();
-    assert!(conductor.subject.cluster.brokers.iter().all(|it| !it.config.log_dir().join(METADATA_LOG).exists()));
-    assert_refused(&conductor.subject.add_voters(), &["an undo has moved it to another ZooKeeper"]);
+    assert!(supervisor.subject.cluster.brokers.iter().all(|it| it.config.log_dir().join(METADATA_LOG).is_file()));
+    supervisor.subject.dismiss_voters().success().unwrap();
+    assert!(supervisor.subject.cluster.brokers.iter().all(|it| !it.config.log_dir().join(METADATA_LOG).exists()));
+    assert_refused(&supervisor.subject.add_voters(), &["an undo has moved it to another ZooKeeper"]);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
 }
 

@@ -2,15 +2,15 @@
 
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble};
 
-use super::{
+use super::{MigrationCluster, unarmed};
+use crate::{
     Kedge,
+    builder::{ClusterBuilder, Route},
     cluster::{Shape, node_id, wait_until_broker_lists},
-    migration::{MigrationCluster, unarmed},
     node::{Node, Program},
     topics::all_in_sync,
     wait_for,
 };
-use crate::builder::{ClusterBuilder, Route};
 
 /// The mode in which an Apache Kafka broker is started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl Start {
 }
 
 /// Kedge controllers, ZooKeeper, and brokers with IDs from 1.
-pub struct ApacheMove {
+pub struct ApacheMigration {
     /// Holds the controllers and runs the commands. Its cluster has no brokers.
     pub operator: MigrationCluster,
     pub brokers: Vec<Node>,
@@ -42,7 +42,7 @@ pub struct ApacheMove {
     pub configs: Vec<KafkaConfig>,
 }
 
-impl ApacheMove {
+impl ApacheMigration {
     /// The options of such a cluster, with Apache Kafka 3.9 on every broker.
     pub fn builder<'a>(site: &TestSite, n_controllers: usize, n_brokers: usize) -> ClusterBuilder<'a> {
         let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers };
@@ -53,13 +53,13 @@ impl ApacheMove {
     }
 
     /// Starts ZooKeeper, the brokers in this mode, and the controllers.
-    pub fn start(builder: ClusterBuilder<'_>, start: Start) -> ApacheMove {
+    pub fn start(builder: ClusterBuilder<'_>, start: Start) -> ApacheMigration {
         let mut unstarted = builder.configure();
         let configs = unstarted.brokers.clone();
         unstarted.brokers = configs.iter().map(|config| start.applied_to(config)).collect();
         let mut nodes = unstarted.start();
         let brokers = std::mem::take(&mut nodes.brokers);
-        ApacheMove { operator: nodes.into(), brokers, configs }
+        ApacheMigration { operator: nodes.into(), brokers, configs }
     }
 
     pub fn site(&self) -> &TestSite {

@@ -9,11 +9,11 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{
+use super::{MigrationCluster, Transition, wait_for_equal_proof};
+use crate::{
     Kedge,
     cluster::FIRST_CONTROLLER_ID,
     crash_points::{Trap, TrapAction, crash_folder},
-    migration::{MigrationCluster, wait_for_equal_proof},
     node_calls::{self, Refusal},
     wait_for,
 };
@@ -26,48 +26,9 @@ const ORDER_PAUSE: Duration = Duration::from_millis(500);
 /// A dead controller is restarted when another one is active, or after this time at the latest.
 const REVIVAL_MAX: Duration = Duration::from_secs(5);
 
-/// A migration command.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
-    /// `kedge migrate start`: to `dual`.
-    Forward,
-    /// `kedge migrate rollback`: to `prepared`.
-    Back,
-    /// `kedge migrate finalize`: from `dual` to `final`.
-    Finalize,
-}
-
-impl Way {
-    /// The subcommand of `kedge migrate`.
-    pub fn verb(self) -> &'static str {
-        match self {
-            Way::Forward => "start",
-            Way::Back => "rollback",
-            Way::Finalize => "finalize",
-        }
-    }
-
-    fn target(self) -> &'static str {
-        match self {
-            Way::Forward => "dual",
-            Way::Back => "prepared",
-            Way::Finalize => "final",
-        }
-    }
-
-    /// The state in which the command is sent. If the command is lost, the cluster stays in this state.
-    pub fn origin(self) -> &'static str {
-        if self == Way::Forward { "prepared" } else { "dual" }
-    }
-
-    fn authority(self) -> &'static str {
-        if self == Way::Back { "zookeeper" } else { "kraft" }
-    }
-}
-
-/// The statistics of one [`Conductor::go`].
+/// The statistics of one [`Supervisor::go`].
 #[derive(Clone, Copy, Debug)]
-pub struct Went {
+pub struct Completion {
     /// How often the command was accepted, or got no response and so may have been accepted.
     pub n_orders: usize,
     /// From the first command until the target state.
@@ -77,7 +38,7 @@ pub struct Went {
 }
 
 /// Sends migration commands to a cluster, and restarts the nodes that die at a crash point.
-pub struct Conductor {
+pub struct Supervisor {
     pub subject: MigrationCluster,
     /// The controllers' addresses.
     pub controllers: Vec<String>,
@@ -88,12 +49,12 @@ pub struct Conductor {
 /// A command in flight. It has its own thread, because the response comes only after the commit, and traps must be handled meanwhile.
 type Pending = JoinHandle<Result<String, Refusal>>;
 
-impl Conductor {
+impl Supervisor {
     /// The cluster must be in the state `prepared`.
-    pub fn new(subject: MigrationCluster) -> Conductor {
+    pub fn new(subject: MigrationCluster) -> Supervisor {
         let controllers = subject.controllers.split(',').map(str::to_owned).collect();
         crash_folder(&subject.cluster.site);
-        Conductor { subject, controllers, dead: BTreeMap::new() }
+        Supervisor { subject, controllers, dead: BTreeMap::new() }
     }
 
     /// Sends the migration settings to the running brokers, as `kedge migrate start` does. They must not have the settings yet. The request
@@ -125,7 +86,7 @@ impl Conductor {
 
     /// Sends the command and waits until it is complete. It sends it again only if the cluster is still in the previous state, because a
     /// command is lost if the leader dies before committing it.
-    pub fn go(&mut self, way: Way, trap: &mut Option<Trap>) -> Went {
+    pub fn go(&mut self, transition: Transition, trap: &mut Option<Trap>) -> Completion {
         let began = Instant::now();
         let mut n_orders = 0;
         let mut pending: Option<Pending> = None;
@@ -141,44 +102,44 @@ impl Conductor {
                 }
             }
             let has_victim = trap.as_ref().is_some_and(|trap| trap.victims > 0);
-            match self.progress(way) {
+            match self.progress(transition) {
                 Ok(None) if has_victim => {}
                 Ok(None) if pending.is_none() => {
                     let recovery = trap.as_ref().and_then(|trap| trap.hit).map(|hit| hit.elapsed());
-                    return Went { n_orders, elapsed: began.elapsed(), recovery };
+                    return Completion { n_orders, elapsed: began.elapsed(), recovery };
                 }
                 Ok(Some(active)) if pending.is_none() && Instant::now() >= next_order => {
-                    let (cluster_id, verb) = (self.subject.cluster_id.clone(), way.verb());
+                    let (cluster_id, verb) = (self.subject.cluster_id.clone(), transition.verb());
                     pending = Some(std::thread::spawn(move || node_calls::order(&active, &cluster_id, verb)));
                 }
                 Ok(_) => {}
                 Err(why) => {
                     if began.elapsed() >= DEADLINE {
                         let place = trap.as_ref().map_or("no place", |trap| trap.place);
-                        panic!("{way:?} with a trap at {place}: {why}; the last order: {last}");
+                        panic!("{transition:?} with a trap at {place}: {why}; the last order: {last}");
                     }
                 }
             }
-            assert!(began.elapsed() < 2 * DEADLINE, "{way:?}: every order is refused: {last}");
+            assert!(began.elapsed() < 2 * DEADLINE, "{transition:?}: every order is refused: {last}");
             std::thread::sleep(POLL);
         }
     }
 
     /// `None` if the command is complete, or the active controller's address if it has to be sent. The error says what is still missing.
-    pub fn progress(&self, way: Way) -> Result<Option<String>, String> {
+    pub fn progress(&self, transition: Transition) -> Result<Option<String>, String> {
         let (active, status) = self.status()?;
         let state = status["state"].as_str().unwrap_or_default();
-        if state == way.origin() {
+        if state == transition.origin() {
             return Ok(Some(active));
         }
-        if state != way.target() {
+        if state != transition.target() {
             return Err(format!("{state} waits for {}; {status}", status["waiting"]));
         }
         if !self.dead.is_empty() {
             return Err("a controller is dead".to_owned());
         }
         for broker in self.brokers()? {
-            if broker["authority"] != way.authority() {
+            if broker["authority"] != transition.authority() {
                 return Err(format!("{state}, and broker {} has {}", broker["node_id"], broker["authority"]));
             }
         }

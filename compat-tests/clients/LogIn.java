@@ -70,7 +70,7 @@ public class LogIn {
         }
     }
 
-    /** Writes until it has logged in again on an open connection, or has failed to. */
+    /** Writes until it has reauthenticated on an open connection, or has failed to. */
     static String again(Properties config, String topic) throws Exception {
         config.put("linger.ms", "20");
         try (KafkaProducer<String, String> producer = producer(config)) {

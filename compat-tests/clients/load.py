@@ -10,7 +10,7 @@ say `connections CREATED CLOSED` every two seconds. The last line of all three i
 
 `produce` takes an optional WINDOW after RATE. It then pauses while that many records are unanswered, and does not make up for the pause.
 
-CLIENT_SETTINGS in the environment has more settings of the library, as a JSON object: how to log in, or `acks`.
+CLIENT_SETTINGS in the environment has more settings of the library, as a JSON object: how to authenticate, or `acks`.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Logs in with two libraries, and lets each write and read one record.
+"""Authenticates with two libraries, and lets each write and read one record.
 
 usage: log_in.py BOOTSTRAP TOPIC DIRECTORY "PROTOCOL MECHANISM NAME PASSWORD"
 The directory has the certificates; with OAUTHBEARER the password is a token.

@@ -1,4 +1,4 @@
-"""Opens connections to a SASL_SSL listener that stop at each step of the TLS handshake and of the log-in.
+"""Opens connections to a SASL_SSL listener that stop at each step of the TLS handshake and of the SASL exchange.
 
 usage: stall.py ADDRESS AUTHORITY USER COUNT    (the user has a SCRAM-SHA-256 credential)
 Prints "all wait", and when the listener has closed them all, for how many seconds it kept the shortest and the longest.

@@ -19,7 +19,7 @@ may_use_loop_devices() {
     return "$status"
 }
 
-# probe_for SKIP: prints the probe for the right that this skip says is missing, if it is about one.
+# probe_for SKIP: prints the probe for the permission that this skip says is missing, if it is about one.
 probe_for() {
     case "$1" in
         *" in network namespaces: "* | "hosts of their own and "* | "an address of a second interface"* | "pods that change their"*)
@@ -49,7 +49,7 @@ check_skips() {
         elif [ -n "${KEDGE_REQUIRE_RIGHTS:-}" ]; then
             echo "FAILED: KEDGE_REQUIRE_RIGHTS is set, and a test has skipped this: $skip"
         elif "$probe" </dev/null >/dev/null 2>&1; then
-            echo "FAILED: this machine has the rights for it, but a test has skipped this: $skip"
+            echo "FAILED: this machine has the permissions for it, but a test has skipped this: $skip"
         else
             continue
         fi

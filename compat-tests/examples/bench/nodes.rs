@@ -1,4 +1,4 @@
-//! Nodes of each system, started from the same properties, and what is asked of all in the same way.
+//! Starts the nodes of each system from the same properties, and has the requests that all systems get.
 
 use std::time::Duration;
 

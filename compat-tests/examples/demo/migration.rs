@@ -89,7 +89,8 @@ fn write_plan(subject: &MigrationCluster, is_combined: bool, console: &Console) 
 fn prepare(site: &TestSite, n_topics: usize, console: &Console) -> (MigrationCluster, Vec<String>) {
     console.step("Start 3 ZooKeeper servers and 3 Kedge brokers");
     let properties = Properties::new().with("min.insync.replicas", 2).with("zookeeper.session.timeout.ms", 18_000);
-    let subject = ClusterBuilder::new(site, Route::None, SHAPE).properties(&properties).unarmed().prepare();
+    let subject =
+        ClusterBuilder::new(site, Route::None, SHAPE).properties(&properties).without_migration_settings().prepare();
     let bootstrap = subject.cluster.bootstrap();
     console.step(&format!("Create {n_topics} topics with {} partitions", n_topics * PARTITIONS_PER_TOPIC));
     let topics = create_topics(site, &bootstrap, "orders", n_topics, PARTITIONS_PER_TOPIC, SHAPE.n_brokers);

@@ -54,12 +54,12 @@ pub(crate) fn run(site: &TestSite, console: &Console) -> ExitCode {
     recorder.brokers_come_and_go();
     let watch = SharesWatch::begin(&bootstrap);
     let controllers = cluster.controllers.iter().map(|node| node.address_of("CONTROLLER")).collect();
-    let mut spread = Spread { cluster, controllers };
-    spread.walk(&mut recorder);
+    let mut demo = Rebalancing { cluster, controllers };
+    demo.run_phases(&mut recorder);
     recorder.shares(watch.end());
     console.step("Stop the clients, and check every acknowledged record");
     let scenario = Scenario { n_loaded_topics: TOPICS - 1, ..scenario(SHAPE, TOPICS, PARTITIONS_PER_TOPIC) };
-    let recorded = recorder.end(scenario, TEST_CLUSTER_ID, &spread.bootstrap(), &spread.cluster.brokers[..2]);
+    let recorded = recorder.end(scenario, TEST_CLUSTER_ID, &demo.bootstrap(), &demo.cluster.brokers[..2]);
     show(&recorded, "spread-report", console)
 }
 
@@ -91,13 +91,13 @@ fn under_replicated(bootstrap: &str) -> Result<Vec<String>, String> {
 }
 
 /// A cluster whose brokers are added, drained and replaced.
-struct Spread {
+struct Rebalancing {
     cluster: Cluster,
     controllers: Vec<String>,
 }
 
-impl Spread {
-    fn walk(&mut self, recorder: &mut Recorder) {
+impl Rebalancing {
+    fn run_phases(&mut self, recorder: &mut Recorder) {
         recorder.steady_phase("three brokers");
         recorder.steady(RECORDS_PER_PHASE, SOON, "");
 

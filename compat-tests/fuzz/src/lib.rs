@@ -2,7 +2,7 @@
 //!
 //! [`TARGETS`] lists them. Each [`Target`] has a function that checks one input, and a generator of valid seed inputs.
 //! `cargo xtask fuzz` runs the targets under libFuzzer. The unit tests run the seeds and fixed mutations of them
-//! without libFuzzer. See "Fuzzing" in `docs/HACKING.md`.
+//! without libFuzzer. This crate's `README.md` has the commands.
 
 mod batches;
 mod certificates;

@@ -22,7 +22,7 @@ use super::{
         CHROOT, Cluster, FIRST_CONTROLLER_ID, Mode, Shape, broker_properties, cluster_id, controller_properties,
         node_id, with_all, with_log_dirs,
     },
-    migration::{MigrationCluster, unarmed},
+    migration::{MigrationCluster, without_migration_settings},
     node::{Node, Program},
     secured::{NodeSecurity, Security},
 };
@@ -54,7 +54,7 @@ pub struct ClusterBuilder<'a> {
     n_log_dirs: usize,
     properties: Properties,
     zookeeper: Option<ZooKeeperEnsemble>,
-    is_armed: bool,
+    has_migration_settings: bool,
     change_broker: Change<'a>,
     change_controller: Change<'a>,
 }
@@ -98,7 +98,7 @@ impl<'a> ClusterBuilder<'a> {
             n_log_dirs: 1,
             properties: Properties::new(),
             zookeeper: None,
-            is_armed: true,
+            has_migration_settings: true,
             change_broker: Rc::new(|config| config),
             change_controller: Rc::new(|config| config),
         }
@@ -137,8 +137,8 @@ impl<'a> ClusterBuilder<'a> {
     }
 
     /// As in the runbook, the brokers' files name no voters. `kedge migrate start` sends them.
-    pub fn unarmed(self) -> Self {
-        ClusterBuilder { is_armed: false, ..self }
+    pub fn without_migration_settings(self) -> Self {
+        ClusterBuilder { has_migration_settings: false, ..self }
     }
 
     /// Changes each broker's configuration, after all other options except the program.
@@ -230,8 +230,10 @@ impl<'a> ClusterBuilder<'a> {
         if self.route != Route::Offline {
             config = config.without("controlled.shutdown.enable");
         }
-        if !self.is_armed {
-            config = unarmed(&config).without("listener.security.protocol.map").without("broker.session.timeout.ms");
+        if !self.has_migration_settings {
+            config = without_migration_settings(&config)
+                .without("listener.security.protocol.map")
+                .without("broker.session.timeout.ms");
         }
         if self.n_log_dirs > 1 {
             config = with_log_dirs(config, self.n_log_dirs).0;

@@ -171,7 +171,7 @@ pub fn controller_id(zookeeper: &ZooKeeperEnsemble) -> Option<i32> {
 pub fn wait_for_controller(zookeeper: &ZooKeeperEnsemble, broker_id: i32) {
     wait_for(format!("{broker_id} as the controller"), || match controller_id(zookeeper) {
         Some(now) if now == broker_id => Ok(()),
-        now => Err(format!("{now:?} rules")),
+        now => Err(format!("{now:?} is the controller")),
     });
 }
 

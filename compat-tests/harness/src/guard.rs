@@ -63,7 +63,7 @@ impl Session {
 fn checked(error_code: i16) -> io::Result<()> {
     match ErrorCode(error_code) {
         ErrorCode::NONE => Ok(()),
-        refused => Err(io::Error::other(format!("log-in: {refused:?}"))),
+        refused => Err(io::Error::other(format!("authentication: {refused:?}"))),
     }
 }
 

@@ -2,8 +2,8 @@
 //! the cluster does not behave as expected. `compat-tests/README.md` explains how to run the tests.
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
-//! [`crash_points`] lets a node die during one. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with [`tools`],
-//! [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
+//! [`crash_points`] lets a node die during one. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with
+//! [`tools`], [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
 //!
 //! - [`load`] runs clients, and [`reports`] parses their output. The [`oracle`] checks that every acknowledged record was read once, in
 //!   order, at its offset.

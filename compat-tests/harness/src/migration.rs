@@ -49,7 +49,7 @@ impl Status {
     }
 
     /// The number of brokers that follow the metadata log, and the number of all brokers.
-    pub fn brokers_on_the_log(&self) -> (usize, usize) {
+    pub fn brokers_following_quorum(&self) -> (usize, usize) {
         let brokers = self.0["brokers"].as_object();
         let follow = |broker: &&Value| broker["follows_log"] == true;
         brokers.map_or((0, 0), |brokers| (brokers.values().filter(follow).count(), brokers.len()))
@@ -88,9 +88,9 @@ pub fn wait_for_equal_proof(verify: impl Fn() -> Result<Value, String>) -> Value
 }
 
 /// A broker's configuration without the migration settings.
-pub fn unarmed(config: &KafkaConfig) -> KafkaConfig {
-    let armed = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
-    armed.into_iter().fold(config.clone(), KafkaConfig::without)
+pub fn without_migration_settings(config: &KafkaConfig) -> KafkaConfig {
+    let keys = ["controller.quorum.voters", "controller.listener.names", "zookeeper.metadata.migration.enable"];
+    keys.into_iter().fold(config.clone(), KafkaConfig::without)
 }
 
 /// The same broker in KRaft mode, from its configuration in migration mode.
@@ -119,9 +119,9 @@ impl MigrationCluster {
         ClusterBuilder::new(site, Route::Separate, shape).properties(extra).prepare()
     }
 
-    /// As [`Self::prepare`], with [`ClusterBuilder::unarmed`].
-    pub fn prepare_unarmed(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
-        ClusterBuilder::new(site, Route::Separate, shape).properties(extra).unarmed().prepare()
+    /// As [`Self::prepare`], with [`ClusterBuilder::without_migration_settings`].
+    pub fn prepare_without_migration_settings(site: &TestSite, shape: Shape, extra: &Properties) -> MigrationCluster {
+        ClusterBuilder::new(site, Route::Separate, shape).properties(extra).without_migration_settings().prepare()
     }
 
     /// Starts ZooKeeper and the brokers, and makes the first ones the voters. The state is then `prepared`.
@@ -164,7 +164,7 @@ impl MigrationCluster {
     }
 
     /// From now on, every command authenticates with this client properties file.
-    pub fn log_in_with(&mut self, file: &Path) {
+    pub fn authenticate_with(&mut self, file: &Path) {
         self.login = Some(file.display().to_string());
     }
 
@@ -300,15 +300,16 @@ impl MigrationCluster {
     }
 
     /// Waits until all brokers follow the metadata log, or none does.
-    pub fn wait_until_brokers_are(&self, on_the_log: bool, deadline: Duration) -> Status {
-        let what = if on_the_log { "every broker on the log" } else { "every broker back on ZooKeeper" };
+    pub fn wait_until_brokers_are(&self, follows_quorum: bool, deadline: Duration) -> Status {
+        let what =
+            if follows_quorum { "every broker to follow the metadata log" } else { "every broker back on ZooKeeper" };
         eventually(deadline, what, || {
             let status = self.status()?;
-            let (now, of) = status.brokers_on_the_log();
-            if now == if on_the_log { of } else { 0 } {
+            let (now, of) = status.brokers_following_quorum();
+            if now == if follows_quorum { of } else { 0 } {
                 Ok(status)
             } else {
-                Err(format!("{now} of {of} are on the log"))
+                Err(format!("{now} of {of} follow the metadata log"))
             }
         })
         .unwrap()

@@ -243,8 +243,8 @@ impl Credentials {
             .with("sasl.oauthbearer.jwks.endpoint.url", format!("file://{}", self.path("keys.json")))
     }
 
-    /// Gives a ZooKeeper-mode broker an authorizer and the inter-broker listener `SECURE`, on which the super user `node` logs in with
-    /// PLAIN over TLS. Its first listener stays open for the test's own requests.
+    /// Gives a ZooKeeper-mode broker an authorizer and the inter-broker listener `SECURE`, on which the super user `node` authenticates
+    /// with PLAIN over TLS. Its first listener stays open for the test's own requests.
     pub fn secure_broker(&self, config: KafkaConfig) -> KafkaConfig {
         let login = format!(r#"{PLAIN} user_node="planted-hare" {};"#, NodeSecurity::LOGIN);
         let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), self.site.next_port());

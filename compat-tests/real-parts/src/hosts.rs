@@ -1,5 +1,5 @@
-//! Hosts of one test: network namespaces on a switch of their own, each with its name, its address and its hosts file; or,
-//! where the machine does not permit namespaces, this machine under several names, with the reason said.
+//! The hosts of one test. Each is a network namespace with its own name, address and hosts file, and a private bridge connects them.
+//! Where the machine does not permit namespaces, all hosts have the loopback address, and [`HostNetwork::refused`] says why.
 
 use std::net::Ipv4Addr;
 use std::os::fd::AsFd;
@@ -29,7 +29,7 @@ pub struct HostNetwork {
     refused: Option<String>,
 }
 
-/// One of them.
+/// One host of a [`HostNetwork`].
 #[derive(Clone, Debug)]
 pub struct Host {
     name: String,
@@ -52,7 +52,7 @@ impl HostNetwork {
     /// Makes hosts of these names and addresses, all in one /24. `site_name` tells them from those of other tests that run.
     ///
     /// # Errors
-    /// [`PartsError::Io`] if a hosts file cannot be written. A refusal of namespaces is none: see [`Self::refused`].
+    /// [`PartsError::Io`] if a hosts file cannot be written. A refusal of namespaces is not an error: see [`Self::refused`].
     pub fn create(site_name: &str, hosts: &[(&str, Ipv4Addr)]) -> Result<HostNetwork, PartsError> {
         remove_leftovers();
         let prefix = format!("{PREFIX}{}-{site_name}-", std::process::id());
@@ -192,14 +192,14 @@ impl Host {
         std::fs::write(&file, resolver).map_err(PartsError::io(file.display().to_string()))
     }
 
-    /// Lets its address swallow every packet, as that of a machine does which has lost its power: nobody hears a no.
+    /// Drops every packet that it sends, so that its peers get no reset. A machine that has lost its power looks like that.
     ///
     /// # Panics
     /// Where there are no namespaces.
     pub fn fall_silent(&self) {
         let namespace = self.namespace.as_ref().expect("a host of its own");
         let [a, b, c, _] = self.address.octets();
-        // Each half of the network is nearer than the whole.
+        // These two routes are more specific than that of the host's network, and so take precedence.
         for half in [0, 128] {
             ip(&["-n", namespace, "route", "add", "blackhole", &format!("{a}.{b}.{c}.{half}/25")]).expect("a route");
         }
@@ -272,7 +272,7 @@ fn remove_namespace(namespace: &str) {
     let _ = std::fs::remove_dir_all(PathBuf::from(ETC_NETNS).join(namespace));
 }
 
-/// Those of test processes that were killed.
+/// Removes the namespaces of test processes that were killed.
 fn remove_leftovers() {
     let Ok(entries) = std::fs::read_dir(RUN_NETNS) else { return };
     for name in entries.filter_map(|entry| entry.ok()?.file_name().into_string().ok()) {

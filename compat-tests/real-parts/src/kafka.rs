@@ -387,7 +387,7 @@ impl KafkaNode {
         self.process.wait_for_log_line(&[&words], STARTED_LINE_DEADLINE).map(|_| ())
     }
 
-    /// Stops it in order (SIGTERM).
+    /// Shuts it down cleanly, with SIGTERM.
     ///
     /// # Errors
     /// [`PartsError::Deadline`] if it does not end within 60 s.

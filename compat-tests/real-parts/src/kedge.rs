@@ -57,7 +57,7 @@ impl KedgeProcess {
         candidates.find(|binary| binary.is_file()).ok_or(PartsError::Missing { what })
     }
 
-    /// Starts `kedge ARGS` in the directory `cwd` as the process `name`. Ready is what its log says:
+    /// Starts `kedge ARGS` in the directory `cwd` as the process `name`. To wait until it is ready, use
     /// [`ManagedProcess::wait_for_log_line`].
     ///
     /// # Errors
@@ -104,7 +104,7 @@ impl KedgeProcess {
 
 fn node_command(site: &TestSite, binary: &Path) -> Command {
     let mut command = Command::new(binary);
-    // A build with the feature `crash-points` looks there for the place where it is to die; any other does not.
+    // A build with the feature `crash-points` looks there for the crash point to stop at. Other builds ignore it.
     command.env("KEDGE_CRASH_DIR", site.directory().join("crash"));
     command
 }

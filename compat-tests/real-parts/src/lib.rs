@@ -1,7 +1,7 @@
 //! A test harness that runs ZooKeeper, Apache Kafka, clients and Kedge as child processes of a test.
 //!
 //! This crate depends on no other Kedge crate. Any crate can use it as a dev-dependency, and a test written with it can
-//! also run against Apache Kafka alone. `scripts/test.sh --setup` downloads the programs, and `docs/HACKING.md` shows
+//! also run against Apache Kafka alone. `scripts/test.sh --setup` downloads the programs, and `compat-tests/README.md` shows
 //! how to run one test. Every test starts with a [`TestSite`], which provides its directory and its ports:
 //!
 //! ```no_run

@@ -1,14 +1,14 @@
-//! What a test leaves out on this machine is said in the run's output, also when the test passes.
+//! Reports what a test leaves out on this machine, also if the test passes.
 
 use std::io::Write;
 
 /// What every such line begins with.
 const PREFIX: &str = "SKIPPED:";
 
-/// Says what is not tried, and why. For what the machine lacks or forbids, never for what is broken.
+/// Reports a check that is skipped, and why. Use it for what the machine lacks or forbids, and never for what is broken.
 ///
-/// libtest keeps what `println!` and `eprintln!` say to itself unless a test fails; it does not see what is written to standard error
-/// directly. The line stands alone: libtest has begun one of its own.
+/// It writes to standard error directly, because libtest captures `eprintln!` unless a test fails. It begins with a line break, because
+/// libtest has not ended its own line.
 pub fn skipped(what: &str, reason: &str) {
     // A run whose standard error is closed has nobody to tell.
     let _ = std::io::stderr().write_all(format!("\n{PREFIX} {what}: {reason}\n").as_bytes());

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hanging_tool_is_killed_and_what_it_said_is_told() {
+    fn a_hanging_tool_is_killed_and_its_output_is_reported() {
         let error = run("echo before; exec sleep 60", "", Duration::from_millis(500)).unwrap_err();
         assert!(matches!(&error, PartsError::Deadline { .. }), "{error}");
         assert!(error.to_string().contains("stdout: before"), "{error}");

@@ -134,7 +134,7 @@ impl ZooKeeperEnsemble {
         ZooKeeperEnsemble::started(site, configure(site, hosts, version, extra)?)
     }
 
-    /// One server that whoever knows a password in this JAAS text can log in to; others come in as anybody.
+    /// One server that authenticates the users of this JAAS text. Other clients connect anonymously.
     ///
     /// # Errors
     /// The same.

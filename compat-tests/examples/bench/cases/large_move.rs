@@ -1,4 +1,4 @@
-//! The move of many partitions from ZooKeeper to a quorum and back, under load: how long it takes, how long metadata cannot be
+//! The migration of many partitions to a quorum, and its rollback, under load: how long it takes, how long metadata cannot be
 //! changed, and the worst that it does to a producer. The same cluster then times a backup and a recovery of its quorum.
 
 use std::{
@@ -32,7 +32,7 @@ const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers
 /// More than these have one replica each.
 const PARTITIONS: usize = 10_000;
 pub(super) const RECORDS_PER_SECOND: u32 = 200;
-/// Before the move, and after each way.
+/// Before the migration, and after each transition.
 const WARM_UP: usize = 1_000;
 const STEADY_RECORDS: usize = 400;
 /// Between two changes of a config.

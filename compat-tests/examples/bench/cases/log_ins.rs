@@ -1,4 +1,4 @@
-//! Clients that one broker lets in for each second of a processor that it uses. Each connects, logs in, asks once and leaves.
+//! How many clients one broker authenticates per CPU second. Each connects, authenticates, sends one request and disconnects.
 
 use kedge_harness::{
     SOON,

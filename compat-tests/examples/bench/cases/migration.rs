@@ -12,7 +12,7 @@ use kedge_harness::{
     builder::{Nodes, Unstarted},
     cluster::FIRST_CONTROLLER_ID,
     load::{Library, Load},
-    migration::{MigrationCluster, apache_brokers::ApacheMigration, in_kraft_mode, unarmed},
+    migration::{MigrationCluster, apache_brokers::ApacheMigration, in_kraft_mode, without_migration_settings},
     node::{Node, Program},
     partitions::Topics,
     recorder::now_ms,
@@ -43,7 +43,7 @@ fn measure(subject: &Subject) -> Vec<Figure> {
         .program([FIRST_CONTROLLER_ID], program)
         .each_node(KafkaConfig::as_shipped)
         .configure();
-    let spawn = |config: &KafkaConfig| Node::spawn(site, APACHE, unarmed(config), TEST_CLUSTER_ID);
+    let spawn = |config: &KafkaConfig| Node::spawn(site, APACHE, without_migration_settings(config), TEST_CLUSTER_ID);
     let mut brokers: Vec<Node> = cluster.brokers.iter().map(spawn).collect();
     brokers.iter_mut().for_each(Node::wait_until_started);
     let addresses: Vec<String> = brokers.iter().map(Node::bootstrap).collect();
@@ -78,7 +78,9 @@ fn measure(subject: &Subject) -> Vec<Figure> {
 
 /// One rolling restart replaces the brokers. The migration itself needs none.
 fn migrate_with_kedge(site: &TestSite, cluster: Unstarted, mut brokers: Vec<Node>) -> MigrationCluster {
-    roll(&mut brokers, &cluster.brokers, |config| Node::spawn(site, Program::Kedge, unarmed(config), TEST_CLUSTER_ID));
+    roll(&mut brokers, &cluster.brokers, |config| {
+        Node::spawn(site, Program::Kedge, without_migration_settings(config), TEST_CLUSTER_ID)
+    });
     let cluster = MigrationCluster::from(cluster.start_controllers(brokers));
     cluster.forward();
     cluster.finalize();

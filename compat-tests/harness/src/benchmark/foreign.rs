@@ -1,4 +1,4 @@
-//! How much of the machine others have used, told by the processor time of /proc that is not ours. Pure: the texts are given.
+//! How much of the machine other processes have used, from the processor times in /proc. It is pure: the caller reads the files.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,9 +4,9 @@
 //! There are two kinds of run. In a [`fixed`] schedule, a test names each fault itself, and the [`comparisons`] with Apache Kafka are such
 //! schedules. A random run, as in `cargo xtask chaos`, migrates a cluster under faults that a seed chooses.
 //!
-//! The other public modules are pure. A [`scenario`] says which cluster takes which route under which faults, and the fixed [`set`] of scenarios
-//! covers every pair of values. The [`schedule`] has the tasks of one run, among them the operator's [`command`]s. The clients record a
-//! [`history`], on which the [`checks`] work, and the [`summary`] has the result.
+//! The other public modules are pure. A [`scenario`] says which cluster takes which route under which faults, and the fixed [`set`] of
+//! scenarios covers every pair of values. The [`schedule`] has the tasks of one run, among them the operator's [`command`]s. The clients
+//! record a [`history`], on which the [`checks`] work, and the [`summary`] has the result.
 //!
 //! [`run`] carries a schedule out on real processes, with the private modules of the table.
 //! After each task the cluster has to recover fully, and its metadata is checked. Records, offsets and replicas are checked at the
@@ -60,7 +60,7 @@ use kedge_real_parts::TestSite;
 use self::{
     checks::Anomaly,
     command::Command,
-    schedule::{Action, Schedule, State, Step, Task, Work},
+    schedule::{Action, Activity, Schedule, State, Step, Task},
     summary::Summary,
 };
 use crate::{
@@ -139,7 +139,7 @@ impl<'a> Run<'a> {
             if task.is_skipped(began.elapsed(), self.state) {
                 continue;
             }
-            self.say(&format!("task {number} of {}: {}", schedule.tasks.len(), task.work));
+            self.say(&format!("task {number} of {}: {}", schedule.tasks.len(), task.activity));
             self.run_task(task, schedule.seed.wrapping_add(number))?;
         }
         if let Some(plant) = plant {
@@ -150,21 +150,23 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    fn run_task(&mut self, Task { work, state, .. }: &Task, seed: u64) -> Checked<()> {
+    fn run_task(&mut self, Task { activity, state, .. }: &Task, seed: u64) -> Checked<()> {
         let state_before = std::mem::replace(&mut self.state, *state);
-        match work {
-            Work::Round(steps) => return self.run_round(steps, state_before, seed),
-            Work::RotateController => return self.rotate_controller(),
-            Work::Restart(restart) => self.restart(restart)?,
-            Work::OutOfOrder(commands) => commands.iter().try_for_each(|command| self.run_out_of_order(*command))?,
-            Work::StartPrevious(mistake, choice) => self.start_previous(*mistake, *choice)?,
-            Work::BackUp => self.back_up()?,
-            Work::LoseLogs(loss) => self.lose_logs(*loss, seed)?,
-            Work::LoseBroker => self.lose_broker(seed)?,
-            Work::StopBrokers => self.stop_brokers()?,
-            Work::StartOldBrokers => self.start_old_brokers()?,
-            Work::StopZooKeeper => self.nodes.zookeeper().stop_all().unwrap(),
-            Work::StartNewController => {
+        match activity {
+            Activity::Round(steps) => return self.run_round(steps, state_before, seed),
+            Activity::RotateController => return self.rotate_controller(),
+            Activity::Restart(restart) => self.restart(restart)?,
+            Activity::OutOfOrder(commands) => {
+                commands.iter().try_for_each(|command| self.run_out_of_order(*command))?
+            }
+            Activity::StartPrevious(mistake, choice) => self.start_previous(*mistake, *choice)?,
+            Activity::BackUp => self.back_up()?,
+            Activity::LoseLogs(loss) => self.lose_logs(*loss, seed)?,
+            Activity::LoseBroker => self.lose_broker(seed)?,
+            Activity::StopBrokers => self.stop_brokers()?,
+            Activity::StartOldBrokers => self.start_old_brokers()?,
+            Activity::StopZooKeeper => self.nodes.zookeeper().stop_all().unwrap(),
+            Activity::StartNewController => {
                 self.nodes.commands.voter_to_remove = self.nodes.active_controller(*state).map_err(not_recovered)?;
                 self.nodes.start_new_controller()?;
             }

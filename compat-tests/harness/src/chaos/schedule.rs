@@ -124,7 +124,7 @@ pub enum Restart {
 
 /// What a task does.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Work {
+pub enum Activity {
     /// Steps, ordered by time.
     Round(Vec<Step>),
     /// See [`Restart`].
@@ -178,11 +178,11 @@ pub enum State {
     ApacheAlone,
 }
 
-/// A piece of work, and the state in which the cluster has to recover from it.
+/// An activity, and the state in which the cluster has to recover from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Task {
     /// What is done.
-    pub work: Work,
+    pub activity: Activity,
     /// The state afterwards.
     pub state: State,
     /// Set if the task only fills the time.
@@ -236,17 +236,17 @@ impl Schedule {
     fn draw(scenario: Scenario, seed: u64, duration: Duration, favors_data_loss: bool) -> Schedule {
         let tasks = |n_spare_rounds| tasks::of_run(scenario, seed, n_spare_rounds, duration, favors_data_loss);
         let needed = tasks(0);
-        let n_needed = needed.iter().filter(|task| matches!(task.work, Work::Round(_))).count();
+        let n_needed = needed.iter().filter(|task| matches!(task.activity, Activity::Round(_))).count();
         let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
         let tasks = if n_wanted > n_needed { tasks(n_wanted - n_needed) } else { needed };
         Schedule { scenario, seed, duration, favors_data_loss, tasks }
     }
 }
 
-impl Work {
+impl Activity {
     /// The command of a round.
     fn command(&self) -> Option<Command> {
-        let Work::Round(steps) = self else { return None };
+        let Activity::Round(steps) = self else { return None };
         steps.iter().find_map(|step| if let Action::Run(command, _) = step.action { Some(command) } else { None })
     }
 }
@@ -359,26 +359,26 @@ impl fmt::Display for Action {
     }
 }
 
-impl fmt::Display for Work {
+impl fmt::Display for Activity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Work::Round(_) => write!(f, "round"),
-            Work::Restart(Restart::Brokers(setup, brokers)) => {
+            Activity::Round(_) => write!(f, "round"),
+            Activity::Restart(Restart::Brokers(setup, brokers)) => {
                 write!(f, "restart {} with the setup {setup:?}", list(brokers))
             }
-            Work::Restart(Restart::Voter(setup)) => write!(f, "restart a voter with the setup {setup:?}"),
-            Work::Restart(Restart::NewRelease) => write!(f, "upgrade the Kedge nodes"),
-            Work::Restart(Restart::ApprovedVoters) => write!(f, "restart each voter that safe-to-restart approves"),
-            Work::RotateController => write!(f, "make each node the active controller"),
-            Work::OutOfOrder(commands) => write!(f, "run out of order: {}", list(commands)),
-            Work::StartPrevious(mistake, _) => write!(f, "start a node by mistake ({})", scenario::name(mistake)),
-            Work::StopBrokers => write!(f, "stop the brokers"),
-            Work::StartOldBrokers => write!(f, "start the brokers on ZooKeeper again"),
-            Work::StopZooKeeper => write!(f, "stop ZooKeeper for good"),
-            Work::StartNewController => write!(f, "start a new controller"),
-            Work::BackUp => write!(f, "back the metadata up"),
-            Work::LoseLogs(loss) => write!(f, "{loss}"),
-            Work::LoseBroker => write!(f, "lose a broker for good"),
+            Activity::Restart(Restart::Voter(setup)) => write!(f, "restart a voter with the setup {setup:?}"),
+            Activity::Restart(Restart::NewRelease) => write!(f, "upgrade the Kedge nodes"),
+            Activity::Restart(Restart::ApprovedVoters) => write!(f, "restart each voter that safe-to-restart approves"),
+            Activity::RotateController => write!(f, "make each node the active controller"),
+            Activity::OutOfOrder(commands) => write!(f, "run out of order: {}", list(commands)),
+            Activity::StartPrevious(mistake, _) => write!(f, "start a node by mistake ({})", scenario::name(mistake)),
+            Activity::StopBrokers => write!(f, "stop the brokers"),
+            Activity::StartOldBrokers => write!(f, "start the brokers on ZooKeeper again"),
+            Activity::StopZooKeeper => write!(f, "stop ZooKeeper for good"),
+            Activity::StartNewController => write!(f, "start a new controller"),
+            Activity::BackUp => write!(f, "back the metadata up"),
+            Activity::LoseLogs(loss) => write!(f, "{loss}"),
+            Activity::LoseBroker => write!(f, "lose a broker for good"),
         }
     }
 }
@@ -387,10 +387,10 @@ impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "--seed={} {}", self.seed, self.scenario)?;
         writeln!(f, "At the start of a task, the node A of each role is its active controller or leader.")?;
-        for (number, Task { work, state, spare }) in (1..).zip(&self.tasks) {
+        for (number, Task { activity, state, spare }) in (1..).zip(&self.tasks) {
             let limit = spare.map(|it| format!(" (spare, until {} s)", it.until.as_secs())).unwrap_or_default();
-            writeln!(f, "{number}. {work}{limit}; then {state:?}")?;
-            if let Work::Round(steps) = work {
+            writeln!(f, "{number}. {activity}{limit}; then {state:?}")?;
+            if let Activity::Round(steps) = activity {
                 steps.iter().try_for_each(|it| writeln!(f, "  +{:>6.3} s  {}", it.at.as_secs_f64(), it.action))?;
             }
         }

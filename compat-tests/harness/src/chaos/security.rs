@@ -27,7 +27,7 @@ pub(super) struct Secrets {
 }
 
 impl Secrets {
-    /// With SCRAM, every later process of the site logs in to ZooKeeper.
+    /// With SCRAM, every later process of the site authenticates to ZooKeeper.
     pub(super) fn create(site: &TestSite, security: Security, hosts: &[Ipv4Addr]) -> Option<Secrets> {
         if security == Security::None {
             return None;

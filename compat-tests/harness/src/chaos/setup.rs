@@ -16,7 +16,7 @@ use super::{
 use crate::{
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, controller_properties, node_id, with_all},
-    migration::unarmed,
+    migration::without_migration_settings,
     network::{CLIENTS, NEW_VOTER, Network, ZOOKEEPER_SERVERS},
     shares::all_topics,
     wait_for,
@@ -110,9 +110,9 @@ impl<'a> Nodes<'a> {
         let bootstrap = self.bootstrap();
         self.commands.cluster_id = cluster_id_of(&bootstrap);
         if let Some(principal) = self.secrets.as_ref().map(Secrets::workload_principal) {
-            let rights = "--operation All --cluster --topic * --group * --transactional-id *";
+            let permissions = "--operation All --cluster --topic * --group * --transactional-id *";
             self.commands.must_succeed(&format!(
-                "acls --bootstrap-server {bootstrap} --add --allow-principal {principal} {rights}"
+                "acls --bootstrap-server {bootstrap} --add --allow-principal {principal} {permissions}"
             ))?;
         }
         Ok(())
@@ -203,14 +203,14 @@ fn secure_controller(config: KafkaConfig, secrets: Option<&Secrets>) -> KafkaCon
 /// As in the runbook, a broker's first file does not name the voters.
 fn first_broker(site: &TestSite, config: &KafkaConfig, scenario: &Scenario) -> Server {
     let kedge_config = match scenario.security {
-        scenario::Security::None => unarmed(config).without("listener.security.protocol.map"),
+        scenario::Security::None => without_migration_settings(config).without("listener.security.protocol.map"),
         _ => config.clone().without("controller.quorum.voters").without("zookeeper.metadata.migration.enable"),
     };
     let setup = if scenario.replaces_old_brokers() {
         Setup { program: OLD_BROKER, config: kedge_config }
     } else if scenario.begins_on_apache() {
         // It does not start in ZooKeeper mode with the name of a controller listener.
-        Setup { program: Program::Apache(ClassPath::Kafka3_9_2), config: unarmed(config) }
+        Setup { program: Program::Apache(ClassPath::Kafka3_9_2), config: without_migration_settings(config) }
     } else if scenario.later_step == LaterStep::Upgrade {
         // The command under test sends the migration settings only to brokers of its own version.
         Setup { program: Program::LastRelease, config: config.clone() }

@@ -205,7 +205,7 @@ pub const FRAMEWORKS: [Framework; 6] = [
     Framework {
         name: "Kafka Streams 3.9",
         what: "`StreamsEosTest` with `exactly_once_v2` during a migration, a rollback and a second migration. Coordinators are killed.",
-        test: ("exactly_once", "through_the_move"),
+        test: ("exactly_once", "through_the_migration"),
     },
     Framework {
         name: "Kafka Connect 3.9",
@@ -306,7 +306,7 @@ impl Tour {
         self.subjects().into_iter().flat_map(of).collect()
     }
 
-    /// Why it has no cluster that was born on KRaft.
+    /// Why it has no cluster that was created in KRaft mode.
     pub fn why_not_born_kraft(&self) -> Option<&'static str> {
         match self.peer {
             Some(peer) if !is_at_least(peer, "3.3") => Some("KRaft is not production-ready before Apache Kafka 3.3"),

@@ -17,18 +17,18 @@ use serde::{Deserialize, Serialize};
 
 use self::axes::Tour;
 
-/// Rises when a field changes its meaning or goes.
+/// Rises when a field changes its meaning or is removed.
 const SCHEMA: u32 = 1;
 
-/// Where a cluster stands.
+/// The phase of a cluster in which a cell is run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
-    /// Before the move.
+    /// Before the migration.
     Zookeeper,
     /// Brokers register with the quorum; the copy follows.
     Joining,
-    /// The quorum rules, ZooKeeper is mirrored.
+    /// The quorum is authoritative, and dual-write keeps ZooKeeper up to date.
     Dual,
     /// After `rollback`.
     Back,
@@ -90,7 +90,7 @@ impl Cell {
     }
 }
 
-/// What the steps of the body came to, in their order: a few words each, or why it failed.
+/// The results of the steps, in their order: a few words each, or why the step failed.
 pub type Seen = Vec<(String, Result<String, String>)>;
 
 /// The same on Apache Kafka, by step.

@@ -24,7 +24,7 @@ use crate::{
     builder::{ClusterBuilder, Route},
     cluster::{Cluster, Mode, Shape, wait_for_controller, wait_until_brokers_know_each_other},
     handover::Handover,
-    migration::{MigrationCluster, unarmed},
+    migration::{MigrationCluster, without_migration_settings},
     node::Node,
     topics::{all_in_sync, wait_for_preferred_leaders},
     wait_for,
@@ -114,10 +114,10 @@ pub fn walk(tour: &Tour, apache: &BTreeMap<String, Reference>) -> Vec<Cell> {
         walk.or_fail(tour.phases(), Walk::along_the_route);
         return walk.cells;
     }
-    walk.or_fail(&Phase::ALL[..5], Walk::through_the_move);
+    walk.or_fail(&Phase::ALL[..5], Walk::through_the_migration);
     match tour.why_not_born_kraft() {
         Some(why) => walk.fill(&[Phase::BornKraft], &Outcome::NotApplicable(why.to_owned())),
-        None => walk.or_fail(&[Phase::BornKraft], Walk::born_on_kraft),
+        None => walk.or_fail(&[Phase::BornKraft], Walk::created_in_kraft_mode),
     }
     walk.cells
 }
@@ -186,16 +186,17 @@ impl Walk<'_> {
         self.cells.extend(cells);
     }
 
-    fn through_the_move(&mut self, site: &TestSite) {
+    fn through_the_migration(&mut self, site: &TestSite) {
         let zookeeper = ZooKeeperEnsemble::start(site, 1, self.zookeeper()).unwrap();
         let builder = ClusterBuilder::new(site, Route::Separate, SHAPE).zookeeper(zookeeper);
         let unstarted = builder.properties(&properties()).configure();
         let configs = &unstarted.brokers;
         // The broker that starts first becomes the controller.
         let mut brokers: Vec<Node> = match self.peer() {
-            Some(peer) => {
-                configs.iter().map(|it| Node::Apache(unarmed(it).with_version(peer).start().unwrap())).collect()
-            }
+            Some(peer) => configs
+                .iter()
+                .map(|it| Node::Apache(without_migration_settings(it).with_version(peer).start().unwrap()))
+                .collect(),
             None => Kedge::start_all(site, configs.clone()).into_iter().map(Node::Kedge).collect(),
         };
         let guests = &mut self.arrive(site, &configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(","));
@@ -264,7 +265,7 @@ impl Walk<'_> {
         self.visit(guests, Phase::TakenBack);
     }
 
-    fn born_on_kraft(&mut self, site: &TestSite) {
+    fn created_in_kraft_mode(&mut self, site: &TestSite) {
         let mut cluster = Cluster::start(site, Mode::KRaft, SHAPE, &properties());
         let bootstrap = cluster.bootstrap();
         let _apache = self.peer().map(|peer| {

@@ -2,7 +2,7 @@
 
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble};
 
-use super::{MigrationCluster, unarmed};
+use super::{MigrationCluster, without_migration_settings};
 use crate::{
     Kedge,
     builder::{ClusterBuilder, Route},
@@ -26,7 +26,7 @@ impl Start {
     /// A broker's configuration for this mode, from that for migration mode.
     fn applied_to(self, config: &KafkaConfig) -> KafkaConfig {
         match self {
-            Start::ZooKeeperMode => unarmed(config),
+            Start::ZooKeeperMode => without_migration_settings(config),
             Start::MigrationMode => config.clone(),
             Start::KRaftMode(version) => config.clone().with_version(version).with_kraft_file(&kraft_file(config)),
         }

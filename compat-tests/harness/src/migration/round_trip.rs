@@ -143,10 +143,10 @@ fn run_up_to(recorder: &Recorder, plan: &Hooked, transition: Transition) -> Even
 }
 
 fn progress_of(status: &Status) -> String {
-    let (on_the_log, brokers) = status.brokers_on_the_log();
+    let (following, brokers) = status.brokers_following_quorum();
     let lag = status.mirror_lag().map_or(String::new(), |lag| format!(", ZooKeeper lag {lag}"));
     let waiting = if status.waiting().is_empty() { String::new() } else { format!(", waiting: {}", status.waiting()) };
-    format!("state {}: {on_the_log} of {brokers} brokers follow the metadata log{lag}{waiting}", status.state())
+    format!("state {}: {following} of {brokers} brokers follow the metadata log{lag}{waiting}", status.state())
 }
 
 fn compare(recorder: &mut Recorder, subject: &MigrationCluster) {

@@ -1,4 +1,4 @@
-//! Drives a migration, rollback or finalization during which nodes crash. It sends the command, lets nodes die at an armed crash point (a
+//! Drives a migration, rollback or finalization during which nodes crash. It sends the command, lets nodes die at a crash point (a
 //! [`Trap`]), restarts them, and waits until the cluster is in the target state.
 
 use std::{
@@ -59,7 +59,7 @@ impl Supervisor {
 
     /// Sends the migration settings to the running brokers, as `kedge migrate start` does. They must not have the settings yet. The request
     /// is sent only once, so a broker that is killed later has to find the voters on its disk.
-    pub fn send_settings(&self) {
+    pub fn send_migration_settings(&self) {
         let voters: BTreeMap<i32, &String> = (FIRST_CONTROLLER_ID..).zip(&self.controllers).collect();
         let request = json!({ "arm": { "cluster_id": self.subject.cluster_id, "voters": voters } });
         for broker in &self.subject.cluster.brokers {

@@ -1,4 +1,4 @@
-//! What a move under load showed: phases, latencies, proofs, and whether all of it is good. Written as JSON and as one HTML page.
+//! The report of a migration under load: its phases, latencies, comparisons and verdict. It is written as JSON and as one HTML page.
 
 mod latency;
 mod page;
@@ -80,7 +80,7 @@ pub struct VerifyRun {
 pub struct Scenario {
     /// Servers of the ZooKeeper ensemble.
     pub n_zookeeper_servers: usize,
-    /// Brokers that move.
+    /// The number of brokers.
     pub n_brokers: usize,
     /// Controllers of the quorum.
     pub n_controllers: usize,

@@ -119,7 +119,7 @@ impl Readers {
 }
 
 #[test]
-fn a_group_goes_over_and_back_while_it_reads_in_a_cluster_that_has_moved() {
+fn a_group_goes_over_and_back_while_it_reads_in_a_migrated_cluster() {
     let site = TestSite::new("consumer_groups_live").unwrap();
     let properties = broker_properties(3).with("group.consumer.heartbeat.interval.ms", 500);
     let mut subject =

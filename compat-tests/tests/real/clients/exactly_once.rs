@@ -169,7 +169,7 @@ fn coordinator(site: &TestSite, bootstrap: &str) -> usize {
 }
 
 #[test]
-fn through_the_move_and_back_and_the_death_of_coordinators() {
+fn through_a_migration_a_rollback_and_the_death_of_coordinators() {
     let site = TestSite::new("exactly_once_moving").unwrap();
     let mut subject = MigrationCluster::prepare(
         &site,

@@ -53,7 +53,7 @@ impl Clients {
 }
 
 #[test]
-fn old_java_clients_work_through_the_move() {
+fn old_java_clients_work_through_the_migration() {
     let site = TestSite::new("old_java_clients").unwrap();
     let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let bootstrap = subject.cluster.bootstrap();

@@ -16,7 +16,7 @@ use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite
 
 const N_RECORDS: usize = 100;
 
-/// One broker in that mode. In KRaft mode it is its own controller; a cluster that has moved has one of its own.
+/// One broker in that mode. In KRaft mode it is its own controller; a migrated cluster has a separate one.
 fn one_node(site: &TestSite, mode: Mode) -> Cluster {
     if mode == Mode::KRaft {
         let node = Kedge::start(site, KafkaConfig::kraft_combined(site, 1).unwrap());
@@ -104,7 +104,7 @@ fn the_tools_of_apache_39_work(mode: Mode) {
     }
 }
 
-/// Version 0 of OffsetCommit and OffsetFetch: a number in a znode while ZooKeeper rules, refused under a quorum.
+/// Version 0 of OffsetCommit and OffsetFetch stores the offset in a znode in ZooKeeper mode, and is refused under a quorum.
 fn offsets_of_kafka_0_8(cluster: &Cluster) {
     let address = cluster.brokers[0].bootstrap();
     let commit = |partition_index: i32, committed_offset: i64| {

@@ -17,7 +17,7 @@ const N_TOPICS: usize = 10;
 const PARTITIONS: usize = 3;
 const RATE: u32 = 240;
 const JAVA_RATE: u32 = 100;
-/// Between two changes of source.
+/// Between two transitions.
 const RECORDS_BETWEEN: usize = 60;
 
 /// A crash during a transition.
@@ -34,19 +34,19 @@ struct Case {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Needs {
     Nothing,
-    /// A change of metadata once the order is carried out.
+    /// A change of metadata once the command is carried out.
     Change,
-    /// Changes that the tree has not seen one by one.
+    /// Several changes that dual-write has to apply to ZooKeeper at once.
     Gap,
-    /// An election of a controller before the order.
+    /// An election of a controller before the command.
     Election,
-    /// A broker's start before the order.
+    /// A broker's start before the command.
     BrokerStart,
-    /// The tree before the copy, to compare with.
-    EqualTree,
+    /// The znodes before the copy, to compare with.
+    EqualZnodes,
 }
 
-use Needs::{BrokerStart, Change, Election, EqualTree, Gap, Nothing};
+use Needs::{BrokerStart, Change, Election, EqualZnodes, Gap, Nothing};
 use Transition::{Finalize, Migrate, Rollback};
 use TrapAction::{Abort, KillBroker, WaitForAbortAt};
 use kedge_harness::{
@@ -67,11 +67,11 @@ const fn case(transition: Transition, place: &'static str, action: TrapAction, n
 
 /// CI runs this many of [`CASES`], and [`LAST_CASE`].
 const CASES_IN_CI: usize = 4;
-/// The copy's come first: the tree stands still only while no leader returns to where it is preferred.
+/// The cases of the copy come first. They compare the znodes, which a preferred leader election after a later crash would change.
 const CASES: &[Case] = &[
-    case(Migrate, "fwd3-mid-copy", Abort, EqualTree),
+    case(Migrate, "fwd3-mid-copy", Abort, EqualZnodes),
     case(Rollback, "back1-read-ahead", Abort, Nothing),
-    case(Migrate, "fwd3-after-begin", Abort, EqualTree),
+    case(Migrate, "fwd3-after-begin", Abort, EqualZnodes),
     case(Rollback, "back2-frozen", Abort, Nothing),
     case(Migrate, "fwd0-prepared", Abort, Election),
     case(Rollback, "back3-proved", Abort, Nothing),
@@ -134,7 +134,7 @@ const LAST_CASE: Case = if cfg!(feature = "long") {
     case(Finalize, "end-before-final", Abort, Nothing)
 };
 
-/// Where the order is not in the log yet: it may be needed again.
+/// The crash points before the command is in the metadata log. After a crash there, it may have to be sent again.
 const UNCOMMITTED: &[&str] =
     &["fwd0-prepared", "fwd1-broker-registered", "fwd1-before-order", "back1-before-intent", "end-before-final"];
 
@@ -190,14 +190,14 @@ fn a_controller_and_a_broker_die_at_every_step() {
 #[test]
 fn the_move_survives_every_death_on_the_way() {
     let (site, extra) = site_and_properties();
-    let matrix = Matrix::begin(&site, MigrationCluster::prepare_unarmed(&site, SHAPE, &extra));
-    matrix.supervisor.arm_brokers();
+    let matrix = Matrix::begin(&site, MigrationCluster::prepare_without_migration_settings(&site, SHAPE, &extra));
+    matrix.supervisor.send_migration_settings();
     matrix.through_all_places();
 }
 
 #[cfg(feature = "long")]
 #[test]
-fn the_move_survives_every_death_of_a_broker_that_is_a_voter() {
+fn the_migration_survives_every_crash_of_a_broker_that_is_a_voter() {
     let (site, extra) = site_and_properties();
     Matrix::begin(&site, MigrationCluster::prepare_on_brokers(&site, SHAPE, &extra)).through_all_places();
 }
@@ -283,7 +283,7 @@ impl Matrix {
         let Case { transition, place, action, needs, .. } = *case;
         self.load.wait_for_more(RECORDS_BETWEEN, SOON);
         // The comparison pauses all voters. If they are brokers, their znodes would expire meanwhile.
-        let tree_before = (needs == EqualTree && self.has_separate_controllers()).then(|| self.tree());
+        let znodes_before = (needs == EqualZnodes && self.has_separate_controllers()).then(|| self.znodes());
         if needs == Gap {
             self.make_gap();
         }
@@ -293,7 +293,7 @@ impl Matrix {
             BrokerStart => self.restart_broker(&mut trap),
             _ => {}
         }
-        if let Some(before) = tree_before {
+        if let Some(before) = znodes_before {
             self.compare_at_death(&before, &mut trap);
         }
         let completion = self.supervisor.go(transition, &mut trap);
@@ -323,7 +323,7 @@ impl Matrix {
         }
     }
 
-    /// The active controller is killed: another one begins to rule.
+    /// The active controller is killed: another one takes over.
     fn elect_another(&mut self, trap: &mut Option<Trap>) {
         let index = wait_for("an active controller", || self.supervisor.active_index());
         let voters = self.supervisor.subject.voters_mut();
@@ -338,7 +338,7 @@ impl Matrix {
         self.supervisor.wait_for(trap);
     }
 
-    /// A broker dies and comes back while ZooKeeper is away: several changes of each partition come to the tree as one.
+    /// A broker dies and comes back while ZooKeeper is away: several changes of each partition reach ZooKeeper as one.
     fn make_gap(&mut self) {
         let subject = &mut self.supervisor.subject;
         subject.stop_zookeeper();
@@ -373,8 +373,8 @@ impl Matrix {
         self.supervisor.go(Migrate, trap);
     }
 
-    /// Orders the start, and compares the tree at the moment of death with the tree before: the claim's nodes are all that
-    /// differs. The other controllers stand still meanwhile.
+    /// Starts the migration, and compares the znodes at the moment of the crash with those before: the claim's znodes are all that
+    /// differs. The other controllers are paused meanwhile.
     fn compare_at_death(&mut self, before: &[String], trap: &mut Option<Trap>) {
         let (active, _) = wait_for("an active controller", || self.supervisor.status());
         let cluster_id = self.supervisor.subject.cluster_id.clone();
@@ -385,7 +385,7 @@ impl Matrix {
         for controller in &mut self.supervisor.subject.cluster.controllers {
             controller.process.pause();
         }
-        assert_eq!(self.tree(), before, "the tree with a copy that died at {}", trap.place);
+        assert_eq!(self.znodes(), before, "the znodes after a copy that died at {}", trap.place);
         for controller in &mut self.supervisor.subject.cluster.controllers {
             controller.process.resume();
         }
@@ -393,7 +393,7 @@ impl Matrix {
     }
 
     /// Every znode but the claim's, with its data.
-    fn tree(&self) -> Vec<String> {
+    fn znodes(&self) -> Vec<String> {
         let connect = self.supervisor.subject.cluster.zookeeper.as_ref().unwrap().connect_string("");
         let shell = |input: String| {
             let run = JavaTool::zookeeper_shell(&self.site, &connect).input(input).deadline(SOON).run();

@@ -150,7 +150,8 @@ fn one_of_three_is_idle(site: &TestSite, bootstrap: &str) {
     });
 }
 
-/// The only broker alive was left behind: it rules or follows, leads what is new, and does not lead what it has not whole.
+/// The only running broker has fallen behind. Whether it is the controller or not, it leads new partitions, but none of which it lacks
+/// records.
 fn stays_off_line(site: &TestSite, only: &str) {
     let waits_for_the_last = |line: &PartitionLine| line.leader.is_none() && line.isr == [3];
     wait_for_partitions(only, TOPIC, "partitions off line", SOON, waits_for_the_last);

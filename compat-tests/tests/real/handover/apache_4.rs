@@ -45,7 +45,7 @@ impl Journey {
         let shape = Shape { n_zookeeper_servers: 1, n_controllers, n_brokers: 2 };
         // Apache Kafka's snapshots have no ZkMigrationState, so a test must meet one.
         let extra = Properties::new().with("metadata.log.max.record.bytes.between.snapshots", 2_000);
-        let mut subject = MigrationCluster::prepare_unarmed(&site, shape, &extra);
+        let mut subject = MigrationCluster::prepare_without_migration_settings(&site, shape, &extra);
         let load = start_load(&subject.cluster);
         subject.forward();
         let controller = subject.cluster.controllers[0].address_of("CONTROLLER");

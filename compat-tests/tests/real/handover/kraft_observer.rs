@@ -33,7 +33,7 @@ fn an_apache_39_broker_shares_partitions_with_a_kedge_broker_on_a_kedge_quorum()
 
     let killed = leader(&site, &bootstrap);
     quorum.iter_mut().find(|node| node.config.name().ends_with(&killed.to_string())).unwrap().kill();
-    wait_for("another controller rules", || Some(leader(&site, &bootstrap)).filter(|id| *id != killed));
+    wait_for("another active controller", || Some(leader(&site, &bootstrap)).filter(|id| *id != killed));
     load.wait_for_more(300, SOON);
     create_topic(&site, &bootstrap, "after-the-change", 3, 2);
     quorum.iter_mut().find(|node| node.config.name().ends_with(&killed.to_string())).unwrap().restart();

@@ -19,7 +19,7 @@ fn url(node: &Kedge) -> String {
 fn a_browser_follows_a_migration_forward_and_back() {
     let site = TestSite::new("dashboard").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
-    let mut subject = MigrationCluster::prepare_unarmed(&site, shape, &Properties::new());
+    let mut subject = MigrationCluster::prepare_without_migration_settings(&site, shape, &Properties::new());
     create_on_the_wire(&subject.cluster.bootstrap(), "payroll", (6, 3), &[]).unwrap().unwrap();
     let pictures = std::env::var_os("KEDGE_SCREENSHOTS").map_or_else(|| site.directory().to_owned(), PathBuf::from);
     let mut browser = Browser::start(&site);

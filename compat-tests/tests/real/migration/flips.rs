@@ -122,7 +122,7 @@ fn calm(supervisor: &mut Supervisor, load: &mut Load) {
 }
 
 /// A broker that was killed serves again and waits for the session of its former process to end before it can register in
-/// ZooKeeper: the move overtakes it. Its ephemeral has to be there all the same before the way back.
+/// ZooKeeper: the migration overtakes it. Its ephemeral znode still has to exist before the rollback.
 fn overtake(supervisor: &mut Supervisor, load: &mut Load, victim: usize) {
     let began = Instant::now();
     supervisor.subject.cluster.brokers[victim].kill();
@@ -136,7 +136,7 @@ fn overtake(supervisor: &mut Supervisor, load: &mut Load, victim: usize) {
     println!("there and back with broker {} overtaken: {:.1} s", victim + 1, began.elapsed().as_secs_f32());
 }
 
-/// There and back, and the broker dies on the way there and on the way back.
+/// A migration and a rollback. The broker dies during each.
 fn flip_without(supervisor: &mut Supervisor, load: &mut Load, victim: usize) {
     let began = Instant::now();
     for transition in [Transition::Migrate, Transition::Rollback] {

@@ -6,7 +6,7 @@ use kedge_harness::{
     builder::{ClusterBuilder, Route},
     cluster::{CHROOT, Shape, ask_each, wait_for_controller},
     load::{Library, Load},
-    migration::{MigrationCluster, unarmed},
+    migration::{MigrationCluster, without_migration_settings},
     node::Node,
     oracle::Fault,
     requests,
@@ -118,7 +118,7 @@ impl Users {
     }
 }
 
-/// Apache becomes the controller of a tree that Kedge has ruled.
+/// Apache becomes the controller of a cluster whose controller was Kedge.
 fn hand_control_to(broker_id: i32, zookeeper: &ZooKeeperEnsemble, others: &mut [Kedge]) {
     others.iter_mut().for_each(|kedge| kedge.process.pause());
     zookeeper.shell(&["delete", &format!("{CHROOT}/controller")]).unwrap().success().unwrap();
@@ -151,8 +151,10 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
     let unstarted = builder.each_broker(held).configure();
     let configs = unstarted.brokers.clone();
     // The broker that is replaced last starts first, so it is the controller until then.
-    let mut old: Vec<KafkaNode> = vec![unarmed(&configs[2]).with_version(version).start().unwrap()];
-    old.extend([1, 0].map(|index| unarmed(&configs[index]).with_version(version).start_without_waiting().unwrap()));
+    let mut old: Vec<KafkaNode> = vec![without_migration_settings(&configs[2]).with_version(version).start().unwrap()];
+    old.extend([1, 0].map(|index| {
+        without_migration_settings(&configs[index]).with_version(version).start_without_waiting().unwrap()
+    }));
     old.iter_mut().for_each(|node| node.wait_until_started().unwrap());
     let bootstrap = configs.iter().map(KafkaConfig::bootstrap).collect::<Vec<_>>().join(",");
     let mut users = Users::begin(&site, bootstrap.clone());
@@ -167,7 +169,7 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
         users.look(&address, "Apache is back");
         if old.is_empty() {
             hand_control_to(3, unstarted.zookeeper.as_ref().unwrap(), &mut kedges);
-            users.look(&address, "Apache rules again");
+            users.look(&address, "Apache Kafka is the controller again");
         }
         node.stop().unwrap();
         kedge.restart();
@@ -184,7 +186,7 @@ fn skip_the_ladder(version: ClassPath, protocol: Option<&str>) {
     subject.finalize();
     subject.stop_zookeeper();
     users.look(&bootstrap, "ZooKeeper is off");
-    assert_eq!(subject.cluster.broker_identities(), before, "the move restarts no broker");
+    assert_eq!(subject.cluster.broker_identities(), before, "the migration restarts no broker");
     users.end();
 }
 

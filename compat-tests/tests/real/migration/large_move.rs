@@ -22,7 +22,8 @@ fn fifteen_hundred_topics_are_never_without_a_controller_for_long() {
     assert_never_long_without_a_controller("large_move", 1_500, Duration::from_secs(15));
 }
 
-/// Migrates, rolls back and migrates again with `n_topics` topics of three partitions. Fails if there is no controller for longer than `longest`.
+/// Migrates, rolls back and migrates again with `n_topics` topics of three partitions. Fails if there is no controller for longer than
+/// `longest`.
 pub(super) fn assert_never_long_without_a_controller(name: &str, n_topics: usize, longest: Duration) {
     let site = TestSite::new(name).unwrap();
     // ZooKeeper's own defaults.

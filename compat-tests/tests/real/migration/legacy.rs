@@ -16,24 +16,24 @@ use kedge_real_parts::{
     ClassPath, JavaTool, KafkaConfig, TEST_CLUSTER_ID, TestSite, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
-use crate::packaging::dist::tree::Tree;
+use crate::packaging::dist::installation::Installation;
 
 /// What the page calls the directory of Apache's broker, and of its node on KRaft.
 const APACHE: &str = "/app/kafka";
 const APACHE_ON_KRAFT: &str = "/opt/kafka";
 
-/// Apache's tree as far as the page uses it. Its two scripts stand in for Apache's own, which look for jars beside them, and of which the
-/// second stops every Kafka of the machine.
-struct ApacheTree(PathBuf);
+/// Apache's installation as far as the page uses it. Its two scripts stand in for Apache's own, which look for jars beside them, and of
+/// which the second stops every Kafka of the machine.
+struct ApacheInstallation(PathBuf);
 
-impl ApacheTree {
-    fn unpack(site: &TestSite, version: ClassPath) -> ApacheTree {
-        let tree = ApacheTree(site.unique_directory("kafka").unwrap());
+impl ApacheInstallation {
+    fn unpack(site: &TestSite, version: ClassPath) -> ApacheInstallation {
+        let installation = ApacheInstallation(site.unique_directory("kafka").unwrap());
         for directory in ["bin", "config/kraft", "logs"] {
-            std::fs::create_dir_all(tree.0.join(directory)).unwrap();
+            std::fs::create_dir_all(installation.0.join(directory)).unwrap();
         }
         // As in the tutorials, the log directory is Kafka's own `logs`, which also holds application logs.
-        std::fs::write(tree.0.join("logs/server.log"), "a line\n").unwrap();
+        std::fs::write(installation.0.join("logs/server.log"), "a line\n").unwrap();
         let java = JavaTool::new(site, "kafka.Kafka").of_version(version).command().unwrap();
         let words = std::iter::once(java.get_program()).chain(java.get_args());
         let java: String = words.map(|word| format!("'{}' ", word.display())).collect();
@@ -41,11 +41,11 @@ impl ApacheTree {
             ("start", format!("shift\n{java}\"$@\" >logs/kafkaServer.out 2>&1 </dev/null &\necho $! >pid")),
             ("stop", "kill $(cat pid)".to_owned()),
         ] {
-            let script = tree.0.join(format!("bin/kafka-server-{name}.sh"));
-            std::fs::write(&script, format!("#!/bin/sh -e\ncd {}\n{text}\n", tree.0.display())).unwrap();
+            let script = installation.0.join(format!("bin/kafka-server-{name}.sh"));
+            std::fs::write(&script, format!("#!/bin/sh -e\ncd {}\n{text}\n", installation.0.display())).unwrap();
             std::fs::set_permissions(&script, PermissionsExt::from_mode(0o755)).unwrap();
         }
-        tree
+        installation
     }
 
     fn pid(&self) -> Option<String> {
@@ -58,7 +58,7 @@ impl ApacheTree {
     }
 }
 
-impl Drop for ApacheTree {
+impl Drop for ApacheInstallation {
     fn drop(&mut self) {
         if let Some(pid) = self.pid() {
             let killed = Command::new("kill").args(["-9", &pid]).status();
@@ -77,14 +77,14 @@ fn a_kedge_broker_comes_into_an_old_cluster_and_goes_again() {
     let first = KafkaConfig::zookeeper_broker(&site, 1, &connect).unwrap();
     let first = with_all(first, &more).with_version(ClassPath::Kafka2_0_0).start().unwrap();
 
-    let (tree, apache) = (Tree::build(&site), ApacheTree::unpack(&site, ClassPath::Kafka2_0_0));
+    let (installation, apache) = (Installation::build(&site), ApacheInstallation::unpack(&site, ClassPath::Kafka2_0_0));
     let mut page = Page::read(&site, "legacy.md");
     page.names = vec![
         ("zk1:2181,zk2:2181,zk3:2181".to_owned(), connect),
         ("kafka1:9092".to_owned(), first.bootstrap()),
         ("kafka2:9092".to_owned(), format!("127.0.0.1:{}", site.next_port())),
         (APACHE.to_owned(), apache.0.display().to_string()),
-        ("/app/kedge".to_owned(), tree.path("").display().to_string()),
+        ("/app/kedge".to_owned(), installation.path("").display().to_string()),
     ];
     // The page's file already sets this key.
     page.write_files(&more.without("offsets.topic.replication.factor").to_string());
@@ -111,7 +111,7 @@ fn a_kedge_broker_comes_into_an_old_cluster_and_goes_again() {
 #[test]
 fn a_node_on_kraft_that_is_alone_changes_hands_and_back() {
     let site = TestSite::new("legacy_kraft").unwrap();
-    let (tree, apache) = (Tree::build(&site), ApacheTree::unpack(&site, ClassPath::Kafka3_9_2));
+    let (installation, apache) = (Installation::build(&site), ApacheInstallation::unpack(&site, ClassPath::Kafka3_9_2));
     let config = KafkaConfig::kraft_combined(&site, 1).unwrap().with("kedge.admin.listen", "");
     let config = config.format_storage(TEST_CLUSTER_ID).unwrap();
     config.properties().write(&apache.0.join("config/kraft/server.properties")).unwrap();
@@ -119,7 +119,7 @@ fn a_node_on_kraft_that_is_alone_changes_hands_and_back() {
     page.names = vec![
         ("localhost:9092".to_owned(), config.bootstrap()),
         (APACHE_ON_KRAFT.to_owned(), apache.0.display().to_string()),
-        ("/app/kedge".to_owned(), tree.path("").display().to_string()),
+        ("/app/kedge".to_owned(), installation.path("").display().to_string()),
     ];
     page.succeed("/opt/kafka/bin/kafka-server-start.sh -daemon /opt/kafka/config/kraft/server.properties");
     page.succeed("kedge topics --bootstrap-server localhost:9092 --create --if-not-exists --topic orders");

@@ -26,7 +26,7 @@ const DESCRIBE_CONFIGS_VERSION: i16 = 2;
 const DESCRIBE_QUOTAS_VERSION: i16 = 1;
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 2 };
 
-/// The command line tools of one version, on one tree.
+/// The command line tools of one version, on one ZooKeeper chroot.
 struct Tools {
     site: TestSite,
     version: ClassPath,
@@ -70,7 +70,7 @@ impl Tools {
 }
 
 #[test]
-fn old_tools_change_a_cluster_that_kedge_rules() {
+fn old_tools_change_a_cluster_with_a_kedge_controller() {
     let site = TestSite::new("legacy_tools").unwrap();
     // A restarted broker gets its leaderships back only when a tool asks for an election.
     let extra = Properties::new().with("auto.leader.rebalance.enable", false);
@@ -159,7 +159,7 @@ fn configs_are_changed(tools: &Tools, cluster: &Cluster, topic: &str) {
     }
 }
 
-/// The broker that does not rule is stopped and comes back: its partitions are led elsewhere until the tool asks.
+/// The broker that is not the controller is stopped and comes back: its partitions are led elsewhere until the tool asks.
 fn preferred_leaders_are_elected(tools: &Tools, cluster: &mut Cluster, topic: &str) {
     let zookeeper = cluster.zookeeper.as_ref().unwrap();
     let controller = controller_id(zookeeper).unwrap();

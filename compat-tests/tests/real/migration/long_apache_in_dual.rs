@@ -7,7 +7,7 @@ use kedge_harness::{
     builder::{ClusterBuilder, Route},
     cluster::{Shape, with_two_log_dirs},
     load::Load,
-    migration::{MigrationCluster, in_kraft_mode, unarmed},
+    migration::{MigrationCluster, in_kraft_mode, without_migration_settings},
     node::Node,
     recovery::{PARTITIONS, TOPIC, assert_equal_replicas, assert_recovered, start_load, write_records},
     shares::all_topics,
@@ -32,7 +32,7 @@ fn assert_finalizes(subject: &MigrationCluster, mut load: Load) {
     let bootstrap = subject.cluster.bootstrap();
     all_in_sync(&bootstrap);
     wait_for_preferred_leaders(&bootstrap, TOPIC, SOON);
-    assert_eq!(subject.wait_until_brokers_are(true, SOON).brokers_on_the_log(), (2, 2));
+    assert_eq!(subject.wait_until_brokers_are(true, SOON).brokers_following_quorum(), (2, 2));
     let refusal = subject.try_order("rollback").unwrap_err().to_string();
     assert!(refusal.contains("KM613"), "{refusal}");
     subject.finalize();
@@ -46,7 +46,7 @@ fn a_broker_without_the_migration_settings_is_reported() {
     let site = TestSite::new("apache_zookeeper_mode").unwrap();
     let mut subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let (load, config) = migrate_and_stop_broker(&mut subject);
-    let mut apache = unarmed(&config).start().unwrap();
+    let mut apache = without_migration_settings(&config).start().unwrap();
     wait_for("KM509 in the status", || {
         let status = subject.status()?.document().to_string();
         if status.contains("KM509") { Ok(()) } else { Err(status) }
@@ -79,7 +79,7 @@ fn a_broker_with_two_log_directories_serves_under_new_directory_ids() {
     let unstarted = ClusterBuilder::new(&site, Route::Separate, SHAPE).configure();
     let first = Kedge::start(&site, unstarted.brokers[0].clone());
     let (config, _) = with_two_log_dirs(unstarted.brokers[1].clone());
-    let mut old = unarmed(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
+    let mut old = without_migration_settings(&config).with_version(ClassPath::Kafka2_0_0).start().unwrap();
     create_on_the_wire(&first.bootstrap(), TOPIC, (PARTITIONS, 2), &[]).unwrap().unwrap();
     wait_for_full_isr(&old.bootstrap(), TOPIC, SOON);
     old.stop().unwrap();

@@ -30,7 +30,7 @@ fn create_and_use(cluster: &Cluster) {
     assert_equal_replicas(cluster, TOPIC, 1);
 }
 
-/// Gives an order, and holds the migration at a crash point until the trap is dropped.
+/// Sends a migration command, and holds the migration at a crash point until the trap is dropped.
 fn hold_at(subject: &MigrationCluster, verb: &str, place: &'static str) -> Trap {
     let trap = Trap::set(&subject.cluster.site, place, TrapAction::Pause);
     subject.order(verb);
@@ -155,7 +155,7 @@ fn only_a_leftover_replica_with_records_keeps_a_broker_on_zookeeper() {
 
     subject.order("start");
     subject.cluster.brokers[0].process.wait_for_log_line(&["(1): written-0"], SOON).unwrap();
-    wait_for("the other brokers", || subject.status().is_ok_and(|it| it.brokers_on_the_log() == (2, 3)));
+    wait_for("the other brokers", || subject.status().is_ok_and(|it| it.brokers_following_quorum() == (2, 3)));
     assert!(segment(&subject.cluster.brokers[0].config, "written", 0).is_some());
     subject.cluster.brokers[0].stop();
     subject.cluster.brokers[0].restart();

@@ -23,7 +23,7 @@ const BROKERS: [i32; 3] = [1, 2, 3];
 const MECHANISM: &str = "SCRAM-SHA-256";
 const NODE_PASSWORD: &str = "node-secret";
 
-/// Gives a broker two log directories, an authorizer, and a listener on which clients log in with SCRAM.
+/// Gives a broker two log directories, an authorizer, and a listener on which clients authenticate with SCRAM.
 fn secured(site: &TestSite, version: ClassPath, config: KafkaConfig) -> KafkaConfig {
     let is_old = matches!(version, ClassPath::Kafka0_11_0_3 | ClassPath::Kafka2_0_0);
     let authorizer = if is_old { "auth.SimpleAclAuthorizer" } else { "authorizer.AclAuthorizer" };
@@ -262,7 +262,7 @@ fn to_kedge_with_three_dedicated_controllers_and_without_a_lost_broker() {
 }
 
 #[test]
-fn from_a_secured_zookeeper_to_a_single_node_that_logs_in_with_scram() {
+fn from_a_secured_zookeeper_to_a_single_node_that_authenticates_with_scram() {
     const STORED_PASSWORD: &str = "dynamic-secret";
     let site = TestSite::new("long_offline").unwrap();
     let logins = format!("Server {{ {DIGEST} user_kafka=\"tiger\"; }};");

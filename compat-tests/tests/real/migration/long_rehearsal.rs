@@ -15,7 +15,7 @@ const MEMORY_LIMIT: u64 = 1_000_000_000;
 fn a_rehearsal_of_100_000_partitions_fits_into_one_gigabyte() {
     let site = TestSite::new("long_rehearsal").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 1 };
-    let subject = MigrationCluster::prepare_unarmed(&site, shape, &Properties::new());
+    let subject = MigrationCluster::prepare_without_migration_settings(&site, shape, &Properties::new());
     create_topics(&site, &subject.cluster.bootstrap(), "t", 1_000, 100, 1);
 
     let result = site.directory().join("rehearsal.json");

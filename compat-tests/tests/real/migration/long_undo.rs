@@ -7,7 +7,7 @@ use kedge_harness::{
     cluster::{CHROOT, Shape, short_sessions},
     crash_points::{Trap, TrapAction},
     load::Load,
-    migration::{MigrationCluster, in_kraft_mode, supervisor::Supervisor, unarmed},
+    migration::{MigrationCluster, in_kraft_mode, supervisor::Supervisor, without_migration_settings},
     recovery::{TOPIC, assert_recovered, start_load, write_records},
     secured::ACL_AUTHORIZER,
     tools::run_tool,
@@ -117,7 +117,9 @@ fn changes_since_the_finalization_reach_apache_brokers_on_a_new_zookeeper() {
     all_in_sync(&bootstrap);
 
     let mut apache = Vec::new();
-    roll_to_apache(&mut subject, &mut apache, |config| unarmed(config).with("zookeeper.connect", &connect));
+    roll_to_apache(&mut subject, &mut apache, |config| {
+        without_migration_settings(config).with("zookeeper.connect", &connect)
+    });
     load.wait_for_more(200, SOON);
     assert_eq!(tool(&subject, "topics --list --exclude-internal"), format!("{TOPIC}\nrecreated\n"));
     assert!(tool(&subject, "configs --describe --topic recreated").contains("retention.ms=86400001"));

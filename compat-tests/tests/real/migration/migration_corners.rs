@@ -48,7 +48,8 @@ fn a_high_raft_epoch_and_orderly_stops_do_no_harm() {
     stop_in_order_and_start_again(&bootstrap, &mut subject.cluster.brokers[2], &mut load);
 
     // The next ZooKeeper controller must not be refused for an epoch that the quorum has left behind.
-    let active_controller = controller_id(subject.cluster.zookeeper.as_ref().unwrap()).expect("a broker rules");
+    let active_controller =
+        controller_id(subject.cluster.zookeeper.as_ref().unwrap()).expect("a broker is the controller");
     let index = usize::try_from(active_controller - 1).unwrap();
     subject.cluster.brokers[index].kill();
     let others = subject.cluster.brokers[(index + 1) % 3].bootstrap();
@@ -135,7 +136,7 @@ fn restart_the_leader(subject: &mut MigrationCluster, status: &Status) -> Result
     Ok(())
 }
 
-/// `status` names each within the minute, with path, transaction and time, until it is acknowledged; the quorum rules.
+/// `status` names each within the minute, with path, transaction and time, until it is acknowledged; the quorum stays authoritative.
 fn an_old_tool_s_writes_are_found_and_put_right(subject: &MigrationCluster) {
     const FOUND_WITHIN_MS: u64 = 60_000;
     let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
@@ -179,10 +180,10 @@ fn an_old_tool_s_writes_are_found_and_put_right(subject: &MigrationCluster) {
     subject.command("acknowledge", &[]).success().unwrap();
     assert_eq!(subject.status().unwrap().document()["foreign_writes"]["unacknowledged"], 0);
     let request = zookeeper.znode(&format!("{CHROOT}/admin/delete_topics/kept")).unwrap();
-    assert_eq!(request, None, "it was withdrawn: left there, it would delete the topic after the way back");
+    assert_eq!(request, None, "it was withdrawn: left there, it would delete the topic after a rollback");
 }
 
-/// The runbook's way back to the beginning: the controllers are formatted anew while the brokers run on.
+/// The runbook's procedure for starting over: the controllers are formatted anew while the brokers run on.
 #[test]
 fn a_quorum_that_was_formatted_anew_takes_the_cluster_from_running_brokers() {
     let site = TestSite::new("quorum_anew").unwrap();

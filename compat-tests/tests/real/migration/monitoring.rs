@@ -88,7 +88,7 @@ fn signed_report(subject: &MigrationCluster) -> Value {
 #[test]
 fn an_offline_partition_holds_the_migration_and_the_report_tells_it_after_a_failover() {
     let site = TestSite::new("monitoring").unwrap();
-    let mut subject = MigrationCluster::prepare_unarmed(&site, THREE, &Properties::new());
+    let mut subject = MigrationCluster::prepare_without_migration_settings(&site, THREE, &Properties::new());
     let bootstrap = subject.cluster.bootstrap();
     create_on_the_wire(&bootstrap, "orders", (3, 3), &[("min.insync.replicas", "2")]).unwrap().unwrap();
     create_on_brokers(&bootstrap, "single", &[3], &[]);

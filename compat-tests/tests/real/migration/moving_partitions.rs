@@ -25,7 +25,7 @@ use kedge_real_parts::{JavaTool, KafkaConfig, TestSite, ZooKeeperEnsemble, ZooKe
 const TOPIC: &str = "moved";
 const PARTITIONS: i32 = 3;
 
-/// The answer of whoever rules, or hands the request on to who does.
+/// The response of the controller, or of a broker that forwards the request to it.
 fn ask<R: Request>(bootstrap: &str, request: &R, error_code: fn(&R::Response) -> i16) -> Result<R::Response, String> {
     let answers = bootstrap.split(',').map(|address| wire::call(address, 0, request, SOON));
     let mut refused = Vec::new();
@@ -39,7 +39,7 @@ fn ask<R: Request>(bootstrap: &str, request: &R, error_code: fn(&R::Response) ->
     Err(refused.join("; "))
 }
 
-/// Orders every partition of the topic to these brokers.
+/// Reassigns every partition of the topic to these brokers.
 fn move_to(bootstrap: &str, replicas: &[i32]) {
     order(bootstrap, (0..PARTITIONS).map(|partition| (partition, replicas)));
 }
@@ -54,7 +54,7 @@ fn order<'a>(bootstrap: &str, partitions: impl Iterator<Item = (i32, &'a [i32])>
 /// The replicas that a reassignment adds to a partition, and those that it removes.
 type AddingAndRemoving = (Vec<i32>, Vec<i32>);
 
-/// What whoever rules says of each partition that moves.
+/// The reassignments that the active controller lists.
 fn moving(bootstrap: &str) -> Result<Vec<AddingAndRemoving>, String> {
     let answer = ask(bootstrap, &ListPartitionReassignmentsRequest::default(), |answer| answer.error_code)?;
     let partitions = answer.topics.into_iter().flat_map(|topic| topic.partitions);
@@ -63,7 +63,7 @@ fn moving(bootstrap: &str) -> Result<Vec<AddingAndRemoving>, String> {
 
 fn wait_until_moving(bootstrap: &str, adding: i32, removing: i32) {
     let expected = vec![(vec![adding], vec![removing]); PARTITIONS as usize];
-    wait_for("the new controller knows of the move", || match moving(bootstrap)? {
+    wait_for("the new controller knows of the reassignment", || match moving(bootstrap)? {
         found if found == expected => Ok(()),
         found => Err(format!("{found:?}")),
     });
@@ -78,7 +78,7 @@ fn wait_until_moved(bootstrap: &str, replicas: &[i32]) {
 }
 
 #[test]
-fn apache_and_kedge_controllers_take_turns_with_a_move_in_flight() {
+fn apache_and_kedge_controllers_take_turns_with_a_reassignment_in_flight() {
     let site = TestSite::new("moving_partitions").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     let connect = zookeeper.connect_string(CHROOT);
@@ -132,7 +132,7 @@ fn apache_and_kedge_controllers_take_turns_with_a_move_in_flight() {
 }
 
 #[test]
-fn a_move_in_flight_goes_to_the_quorum_and_back() {
+fn a_reassignment_in_flight_survives_a_migration_and_a_rollback() {
     let site = TestSite::new("moving_partitions_migrated").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
     let mut subject = MigrationCluster::prepare(&site, shape, &short_sessions());
@@ -171,12 +171,12 @@ fn a_move_in_flight_goes_to_the_quorum_and_back() {
 /// Lets another broker be the controller than the one with this index.
 fn leave_the_controllers_place(subject: &mut MigrationCluster, index: usize) {
     let zookeeper = subject.cluster.zookeeper.as_ref().unwrap();
-    let rules = |broker_id: i32| broker_id == index as i32 + 1;
-    if !controller_id(zookeeper).is_some_and(rules) {
+    let is_this_broker = |broker_id: i32| broker_id == index as i32 + 1;
+    if !controller_id(zookeeper).is_some_and(is_this_broker) {
         return;
     }
     subject.cluster.brokers[index].stop();
-    wait_for("another controller", || controller_id(zookeeper).filter(|id| !rules(*id)));
+    wait_for("another controller", || controller_id(zookeeper).filter(|id| !is_this_broker(*id)));
     subject.cluster.brokers[index].restart();
 }
 

@@ -5,8 +5,8 @@ use kedge_real_parts::{
     JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput, ZooKeeperEnsemble, ZooKeeperVersion,
 };
 
-/// What former owners and tools left in the tree, by path. A znode without a document has no data.
-const TREE: &[(&str, &str)] = &[
+/// What former owners and tools left in ZooKeeper, by path. A znode without a document has no data.
+const ZNODES: &[(&str, &str)] = &[
     ("/admin", ""),
     ("/admin/delete_topics", ""),
     ("/admin/delete_topics/gone", ""),
@@ -61,7 +61,7 @@ const TREE: &[(&str, &str)] = &[
 ];
 
 /// The codes of all that, and of a quorum that was started without the flag with an id of its own.
-const FOUND: &[&str] = &[
+const EXPECTED_CODES: &[&str] = &[
     "KM101", "KM102", "KM105", "KM108", "KM202", "KM203", "KM205", "KM206", "KM207", "KM301", "KM302", "KM304",
     "KM406", "KM409",
 ];
@@ -86,7 +86,7 @@ fn shell(site: &TestSite, zookeeper: &ZooKeeperEnsemble, commands: String) -> St
 fn everything_that_is_wrong_is_found_at_once() {
     let site = TestSite::new("preflight").unwrap();
     let mut zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
-    let create: String = TREE.iter().map(|(path, data)| format!("create /bad{path} {data}\n")).collect();
+    let create: String = ZNODES.iter().map(|(path, data)| format!("create /bad{path} {data}\n")).collect();
     // Generating a broker ID increments the version of this znode.
     shell(&site, &zookeeper, format!("create /bad\n{create}set /bad/brokers/seqid x\nquit\n"));
     let connect = zookeeper.connect_string("/bad");
@@ -95,7 +95,10 @@ fn everything_that_is_wrong_is_found_at_once() {
     let address = &controller.address_of("CONTROLLER");
 
     let all = preflight(&site, &["--zookeeper", &connect, "--bootstrap-controller", address, "--json"]);
-    assert_eq!((codes(&all), all.exit_code()), (FOUND.iter().map(|code| (*code).to_owned()).collect(), Some(3)));
+    assert_eq!(
+        (codes(&all), all.exit_code()),
+        (EXPECTED_CODES.iter().map(|code| (*code).to_owned()).collect(), Some(3))
+    );
     let screen = preflight(&site, &["--zookeeper", &connect]);
     assert_eq!(screen.exit_code(), Some(3));
     for line in [
@@ -127,7 +130,7 @@ fn a_protected_znode_is_named_at_once() {
     let site = TestSite::new("preflight").unwrap();
     let zookeeper = ZooKeeperEnsemble::start(&site, 1, ZooKeeperVersion::V3_9_5).unwrap();
     // As with zookeeper.set.acl: others can read all but the users' credentials, and change nothing.
-    let create: String = TREE.iter().map(|(path, data)| format!("create /acl{path} {data}\n")).collect();
+    let create: String = ZNODES.iter().map(|(path, data)| format!("create /acl{path} {data}\n")).collect();
     let protect = "create /acl/config/users/secret x ip:192.0.2.1:cdrwa\nsetAcl /acl ip:192.0.2.1:cdrwa,world:anyone:r";
     shell(&site, &zookeeper, format!("create /acl\n{create}{protect}\nquit\n"));
     let connect = zookeeper.connect_string("/acl");

@@ -63,7 +63,7 @@ fn an_apache_39_broker_obeys_dies_comes_back_and_takes_over() {
     kedge.stop();
 }
 
-/// By stock tools, through the broker that rules and through the one that does not; both show the same.
+/// By stock tools, through the controller and through the other broker; both show the same.
 fn topics_are_made_changed_and_deleted(
     site: &TestSite,
     zookeeper: &ZooKeeperEnsemble,
@@ -103,7 +103,7 @@ fn topics_are_made_changed_and_deleted(
     }
 }
 
-/// Two brokers of one cluster with the same properties, the first a Kedge: what a client is told about APIs, configs and rights.
+/// Two brokers of one cluster with the same properties, the first a Kedge: what a client is told about APIs, configs and permissions.
 fn both_describe_the_same(both: &[String; 2]) {
     let listed = both.each_ref().map(|address| {
         let request =

@@ -5,62 +5,62 @@ use std::time::{Duration, Instant};
 
 use kedge_real_parts::{JavaTool, TestSite, eventually, skipped};
 
+pub(crate) mod installation;
 mod load_tools;
 mod logs;
 mod package;
-pub(crate) mod tree;
 
-use tree::Tree;
+use installation::Installation;
 
 const SOON: Duration = Duration::from_secs(30);
 
 #[test]
-fn the_tree_runs_a_node_and_its_tools_speak_as_apaches() {
+fn the_distribution_runs_a_node_and_its_tools_print_what_apache_s_do() {
     let site = TestSite::new("dist").unwrap();
-    let tree = Tree::build(&site);
+    let installation = Installation::build(&site);
 
-    let nobody = tree.run("kafka-server-stop.sh", &[], "");
+    let nobody = installation.run("kafka-server-stop.sh", &[], "");
     assert_eq!((nobody.0, nobody.1.as_str()), (1, "No kafka server to stop\n"));
-    let usage = tree.run("kafka-server-start.sh", &[], "");
+    let usage = installation.run("kafka-server-start.sh", &[], "");
     assert!(usage.0 == 1 && usage.1.starts_with("USAGE: "), "{usage:?}");
 
-    let config = tree.combined_node(1);
-    format(&tree, &config);
+    let config = installation.combined_node(1);
+    format(&installation, &config);
     let called = Instant::now();
-    let started = tree.run(
+    let started = installation.run(
         "kafka-server-start.sh",
         &["-daemon", "-name", "node", "-loggc", &config, "--override", "num.partitions=2"],
         "",
     );
     assert_eq!(started.0, 0, "{started:?}");
     assert!(called.elapsed() < Duration::from_secs(5), "-daemon returns at once, not after {:?}", called.elapsed());
-    tree.wait_until_started("node.out");
-    the_daemons_log_is_opened_anew(&tree, &config);
+    installation.wait_until_started("node.out");
+    the_daemons_log_is_opened_anew(&installation, &config);
 
     let mut differences = Differences::default();
-    topics(&site, &tree, &mut differences);
-    configs(&site, &tree, &mut differences);
-    metadata_version_moves(&site, &tree);
-    records(&site, &tree, &mut differences);
-    groups(&site, &tree, &mut differences);
-    quorum(&site, &tree, &mut differences);
-    queries(&site, &tree, &mut differences);
-    load_tools::check(&site, &tree, &mut differences);
+    topics(&site, &installation, &mut differences);
+    configs(&site, &installation, &mut differences);
+    metadata_version_moves(&site, &installation);
+    records(&site, &installation, &mut differences);
+    groups(&site, &installation, &mut differences);
+    quorum(&site, &installation, &mut differences);
+    queries(&site, &installation, &mut differences);
+    load_tools::check(&site, &installation, &mut differences);
     assert!(differences.0.is_empty(), "{}", differences.0.concat());
 
     // The script stops only the node that its options select, and only a node of this distribution.
-    assert_eq!(tree.run("kafka-server-stop.sh", &["--node-id=99"], "").0, 0);
-    assert_eq!(tree.run("kafka-server-stop.sh", &["--process-role=controller"], "").0, 0);
-    assert!(tree.is_running());
+    assert_eq!(installation.run("kafka-server-stop.sh", &["--node-id=99"], "").0, 0);
+    assert_eq!(installation.run("kafka-server-stop.sh", &["--process-role=controller"], "").0, 0);
+    assert!(installation.is_running());
     let called = Instant::now();
-    let stopped = tree.run("kafka-server-stop.sh", &["--node-id=1", "--process-role=broker"], "");
+    let stopped = installation.run("kafka-server-stop.sh", &["--node-id=1", "--process-role=broker"], "");
     assert_eq!(stopped.0, 0);
     assert!(called.elapsed() < Duration::from_secs(5), "it does not wait for the end, but took {:?}", called.elapsed());
     assert!(stopped.1.contains("node-id will take precedence"), "{stopped:?}");
-    tree.wait_until_ended();
-    assert!(tree.path("data/.kafka_cleanshutdown").is_file());
-    dump_log(&site, &tree);
-    assert_eq!(tree.run("kafka-server-stop.sh", &[], "").0, 1);
+    installation.wait_until_ended();
+    assert!(installation.path("data/.kafka_cleanshutdown").is_file());
+    dump_log(&site, &installation);
+    assert_eq!(installation.run("kafka-server-stop.sh", &[], "").0, 1);
 }
 
 /// Whether minutes do not matter: `scripts/test.sh --long`.
@@ -81,35 +81,36 @@ impl Differences {
 }
 
 /// What logrotate does. And what a node prints outside its log, such as a panic, is in the same file.
-fn the_daemons_log_is_opened_anew(tree: &Tree, config: &str) {
-    let log = tree.path("logs/node.out");
+fn the_daemons_log_is_opened_anew(installation: &Installation, config: &str) {
+    let log = installation.path("logs/node.out");
     let wait_for = |words: &str| {
         let is_there = || std::fs::read_to_string(&log).is_ok_and(|text| text.contains(words)).then_some(());
         eventually(SOON, words, is_there).unwrap();
     };
-    std::fs::rename(&log, tree.path("logs/node.out.1")).unwrap();
-    tree.signal("HUP");
+    std::fs::rename(&log, installation.path("logs/node.out.1")).unwrap();
+    installation.signal("HUP");
     wait_for("SIGHUP received; reopened the log file");
-    std::fs::rename(&log, tree.path("logs/node.out.2")).unwrap();
-    assert_eq!(tree.run("kafka-server-start.sh", &["-daemon", "-name", "node", config, "--nonsense"], "").0, 0);
+    std::fs::rename(&log, installation.path("logs/node.out.2")).unwrap();
+    assert_eq!(installation.run("kafka-server-start.sh", &["-daemon", "-name", "node", config, "--nonsense"], "").0, 0);
     wait_for("unexpected argument '--nonsense'");
 }
 
 /// Tut3's first steps.
-fn format(tree: &Tree, config: &str) {
-    let id = tree.run("kafka-storage.sh", &["random-uuid"], "").1.trim().to_owned();
+fn format(installation: &Installation, config: &str) {
+    let id = installation.run("kafka-storage.sh", &["random-uuid"], "").1.trim().to_owned();
     assert!(id.len() == 22 && !id.starts_with('-'), "{id}");
-    let unformatted = tree.run("kafka-server-start.sh", &[config], "");
+    let unformatted = installation.run("kafka-server-start.sh", &[config], "");
     assert_eq!(unformatted.0, 1, "{unformatted:?}");
-    let first = tree.run("kafka-storage.sh", &["format", "-t", &id, "-c", config], "");
+    let first = installation.run("kafka-storage.sh", &["format", "-t", &id, "-c", config], "");
     assert!(first.0 == 0 && first.1.starts_with("Formatting "), "{first:?}");
-    let again = tree.run("kafka-storage.sh", &["format", "-t", &id, "-c", config], "");
+    let again = installation.run("kafka-storage.sh", &["format", "-t", &id, "-c", config], "");
     assert!(again.0 == 1 && again.2.contains("is already formatted. Use --ignore-formatted"), "{again:?}");
 }
 
-fn topics(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let java = |line: &str| tree::outcome(JavaTool::topics(site, &tree.bootstrap()).args(line.split(' ')));
-    let ours = |line: &str| tree.tool("kafka-topics.sh", line);
+fn topics(site: &TestSite, installation: &Installation, differences: &mut Differences) {
+    let java =
+        |line: &str| installation::outcome(JavaTool::topics(site, &installation.bootstrap()).args(line.split(' ')));
+    let ours = |line: &str| installation.tool("kafka-topics.sh", line);
     // The third tutorial's topic name, which causes a warning.
     assert_eq!(
         ours("--create --topic my_topic_srebro.cn"),
@@ -155,9 +156,10 @@ fn topics(site: &TestSite, tree: &Tree, differences: &mut Differences) {
     assert_eq!(ours("--list").1, "byhand\nmy_topic_srebro.cn\n");
 }
 
-fn configs(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let java = |line: &str| tree::outcome(JavaTool::configs(site, &tree.bootstrap()).args(line.split(' ')));
-    let ours = |line: &str| tree.tool("kafka-configs.sh", line);
+fn configs(site: &TestSite, installation: &Installation, differences: &mut Differences) {
+    let java =
+        |line: &str| installation::outcome(JavaTool::configs(site, &installation.bootstrap()).args(line.split(' ')));
+    let ours = |line: &str| installation.tool("kafka-configs.sh", line);
     let always = [
         "--describe --topic byhand --all",
         "--alter --topic byhand --add-config retention.ms=9,cleanup.policy=[compact,delete]",
@@ -184,10 +186,10 @@ fn configs(site: &TestSite, tree: &Tree, differences: &mut Differences) {
 }
 
 /// `kafka-features.sh` of Apache. A cluster that came from Kafka 3.7 stands at 19.
-fn metadata_version_moves(site: &TestSite, tree: &Tree) {
+fn metadata_version_moves(site: &TestSite, installation: &Installation) {
     let features = |args: [&str; 3]| {
         let tool = JavaTool::new(site, "org.apache.kafka.tools.FeatureCommand");
-        tree::outcome(tool.args(["--bootstrap-server", &tree.bootstrap()]).args(args))
+        installation::outcome(tool.args(["--bootstrap-server", &installation.bootstrap()]).args(args))
     };
     let said = |text: &str| (0, text.to_owned());
     let down = features(["downgrade", "--feature", "metadata.version=19"]);
@@ -195,14 +197,15 @@ fn metadata_version_moves(site: &TestSite, tree: &Tree) {
     assert_eq!(features(["upgrade", "--metadata", "3.9"]), said("metadata.version was upgraded to 21.\n"));
 }
 
-fn records(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let bootstrap = tree.bootstrap();
+fn records(site: &TestSite, installation: &Installation, differences: &mut Differences) {
+    let bootstrap = installation.bootstrap();
     let keyed = ["--property", "parse.key=true", "--property", "key.separator=:"];
     let create = "--create --topic lines --partitions 1 --replication-factor 1";
-    assert_eq!(tree.tool("kafka-topics.sh", create).0, 0);
+    assert_eq!(installation.tool("kafka-topics.sh", create).0, 0);
     // The old name of the flag, as the second tutorial has it.
     let produce = ["--broker-list", &bootstrap, "--topic", "lines"];
-    let sent = tree.run("kafka-console-producer.sh", &[&produce[..], &keyed[..]].concat(), "a:1\nb:2\n:no key text\n");
+    let sent =
+        installation.run("kafka-console-producer.sh", &[&produce[..], &keyed[..]].concat(), "a:1\nb:2\n:no key text\n");
     assert_eq!((sent.0, sent.1.as_str(), sent.2.as_str()), (0, "", ""));
     JavaTool::console_producer(site, &bootstrap, "lines").input("from java\n").run().unwrap().success().unwrap();
 
@@ -216,22 +219,27 @@ fn records(site: &TestSite, tree: &Tree, differences: &mut Differences) {
         // Each consumer needs its own group, or it would resume at the other's offsets.
         let group = args.iter().map(|word| if *word == "readers" { "our-readers" } else { word });
         let ours: Vec<&str> = ["--topic", "lines", "--from-beginning"].into_iter().chain(group).collect();
-        let ours =
-            tree.run("kafka-console-consumer.sh", &[&["--bootstrap-server", &bootstrap], &ours[..]].concat(), "");
+        let ours = installation.run(
+            "kafka-console-consumer.sh",
+            &[&["--bootstrap-server", &bootstrap], &ours[..]].concat(),
+            "",
+        );
         let told =
             |text: &str| text.lines().filter(|line| line.starts_with("Processed a total of")).collect::<String>();
         let java_outcome = (java.exit_code().unwrap_or(-1), java.stdout.clone() + &told(&java.stderr));
         differences.note(line, &(ours.0, ours.1.clone() + &told(&ours.2)), &java_outcome);
     }
     let idle = format!("--bootstrap-server {bootstrap} --topic lines --timeout-ms 500 --partition 0 --offset 3");
-    let idle = tree.run("kafka-console-consumer.sh", &idle.split(' ').collect::<Vec<_>>(), "");
+    let idle = installation.run("kafka-console-consumer.sh", &idle.split(' ').collect::<Vec<_>>(), "");
     assert_eq!((idle.0, idle.1.as_str()), (0, "from java\n"));
     assert!(idle.2.ends_with("Processed a total of 1 messages\n"), "{idle:?}");
 }
 
-fn groups(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let java = |line: &str| tree::outcome(JavaTool::consumer_groups(site, &tree.bootstrap()).args(line.split(' ')));
-    let ours = |line: &str| tree.tool("kafka-consumer-groups.sh", line);
+fn groups(site: &TestSite, installation: &Installation, differences: &mut Differences) {
+    let java = |line: &str| {
+        installation::outcome(JavaTool::consumer_groups(site, &installation.bootstrap()).args(line.split(' ')))
+    };
+    let ours = |line: &str| installation.tool("kafka-consumer-groups.sh", line);
     for line in [
         "--describe --group our-readers",
         "--describe --group our-readers --state",
@@ -274,10 +282,10 @@ fn groups(site: &TestSite, tree: &Tree, differences: &mut Differences) {
     assert!(!listed.lines().any(|group| group == "left"), "{listed}{ours_told:?}{java_told:?}");
 }
 
-fn quorum(site: &TestSite, tree: &Tree, differences: &mut Differences) {
+fn quorum(site: &TestSite, installation: &Installation, differences: &mut Differences) {
     let args = "describe --status";
-    let ours = tree.tool("kafka-metadata-quorum.sh", args);
-    let java = tree::outcome(JavaTool::metadata_quorum(site, &tree.bootstrap()).args(args.split(' ')));
+    let ours = installation.tool("kafka-metadata-quorum.sh", args);
+    let java = installation::outcome(JavaTool::metadata_quorum(site, &installation.bootstrap()).args(args.split(' ')));
     // The metadata log grows between the two calls.
     let still = |outcome: (i32, String)| {
         let lines = outcome.1.lines().filter(|line| !line.starts_with("HighWatermark:"));
@@ -287,8 +295,8 @@ fn quorum(site: &TestSite, tree: &Tree, differences: &mut Differences) {
 }
 
 /// The small tools that probes and scripts call.
-fn queries(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let bootstrap = tree.bootstrap();
+fn queries(site: &TestSite, installation: &Installation, differences: &mut Differences) {
+    let bootstrap = installation.bootstrap();
     let get_offsets = ("kafka-get-offsets.sh", "org.apache.kafka.tools.GetOffsetShell");
     let log_dirs = ("kafka-log-dirs.sh", "org.apache.kafka.tools.LogDirsCommand");
     let election = ("kafka-leader-election.sh", "org.apache.kafka.tools.LeaderElectionCommand");
@@ -307,23 +315,23 @@ fn queries(site: &TestSite, tree: &Tree, differences: &mut Differences) {
     ];
     for ((script, class), line) in always.into_iter().chain(rest.into_iter().filter(|_| is_long())) {
         let args: Vec<&str> = ["--bootstrap-server", &bootstrap].into_iter().chain(line.split_whitespace()).collect();
-        let (code, ours, _) = tree.run(script, &args, "");
-        let mut java = tree::outcome(JavaTool::new(site, class).args(args));
+        let (code, ours, _) = installation.run(script, &args, "");
+        let mut java = installation::outcome(JavaTool::new(site, class).args(args));
         // Kedge's tools know version 1 of ListConfigResources, and those of Kafka 3.9 do not.
         java.1 = java.1.replace("(74): 0 to 1 [usable: 0]", "(74): 0 to 1 [usable: 1]");
         differences.note(&format!("{script} {line}"), &(code, ours), &java);
     }
-    let cluster = tree.run("kafka-cluster.sh", &["cluster-id", "--bootstrap-server", &bootstrap], "");
+    let cluster = installation.run("kafka-cluster.sh", &["cluster-id", "--bootstrap-server", &bootstrap], "");
     assert!(cluster.0 == 0 && cluster.1.starts_with("Cluster ID: "), "{cluster:?}");
     // As scripts have called it since 0.8.
     let by_class = ["kafka.tools.GetOffsetShell", "--broker-list", &bootstrap, "--topic", "lines", "--time", "-1"];
-    let by_class = tree.run("kafka-run-class.sh", &by_class, "");
+    let by_class = installation.run("kafka-run-class.sh", &by_class, "");
     assert_eq!((by_class.0, by_class.1.as_str()), (0, "lines:0:4\n"), "{by_class:?}");
 }
 
 /// Every file of a partition that was closed cleanly.
-fn dump_log(site: &TestSite, tree: &Tree) {
-    let files = std::fs::read_dir(tree.path("data/lines-0")).unwrap().map(|file| file.unwrap().path());
+fn dump_log(site: &TestSite, installation: &Installation) {
+    let files = std::fs::read_dir(installation.path("data/lines-0")).unwrap().map(|file| file.unwrap().path());
     let is_dumped = |file: &std::path::PathBuf| {
         let known = ["log", "index", "timeindex", "snapshot"];
         file.extension().is_some_and(|extension| known.iter().any(|known| extension == *known))
@@ -337,12 +345,12 @@ fn dump_log(site: &TestSite, tree: &Tree) {
         "--index-sanity-check --max-bytes 100 --value-decoder-class kafka.serializer.StringDecoder",
     ] {
         let args: Vec<&str> = line.split(' ').chain(["--files", &files]).collect();
-        let (code, ours, _) = tree.run("kafka-dump-log.sh", &args, "");
+        let (code, ours, _) = installation.run("kafka-dump-log.sh", &args, "");
         assert!(ours.contains("payload: 1\n"), "{ours}");
         let java = JavaTool::dump_log(site).args(args).run().unwrap();
         assert_eq!((Some(code), ours), (java.exit_code(), java.stdout));
     }
-    let (code, version, _) = tree.run("kafka-dump-log.sh", &["--version"], "");
+    let (code, version, _) = installation.run("kafka-dump-log.sh", &["--version"], "");
     assert!(code == 0 && version.starts_with("3.9.2 (Kedge "), "{version}");
 }
 
@@ -353,13 +361,13 @@ fn renamed(outcome: (i32, String), from: &str, to: &str) -> (i32, String) {
 #[test]
 fn both_units_are_good_and_systemd_hears_when_the_node_serves() {
     let site = TestSite::new("units").unwrap();
-    let tree = Tree::build(&site);
-    match tree.verify_units() {
+    let installation = Installation::build(&site);
+    match installation.verify_units() {
         Some(verdict) => assert_eq!(verdict, ""),
         None => skipped("the check of both units", "there is no systemd-analyze here"),
     }
-    let config = tree.combined_node(1);
-    format(&tree, &config);
-    let heard = tree.run_as_systemd_would(&config, SOON);
+    let config = installation.combined_node(1);
+    format(&installation, &config);
+    let heard = installation.run_as_systemd_would(&config, SOON);
     assert_eq!(heard, ["READY=1", "STOPPING=1"]);
 }

@@ -157,8 +157,8 @@ fn start_old_cluster(page: &Page, site: &TestSite, brokers: &str) {
 }
 
 #[test]
-fn a_cluster_on_zookeeper_moves() {
-    in_kubernetes("a_cluster_on_zookeeper_moves", |site| {
+fn a_cluster_on_zookeeper_migrates() {
+    in_kubernetes("a_cluster_on_zookeeper_migrates", |site| {
         let page = follow(site);
         start_old_cluster(&page, site, include_str!("kubernetes/brokers-with-command.yaml"));
         let bootstrap = "kafka-0.kafka-headless.default.svc:9092,kafka-1.kafka-headless.default.svc:9092";

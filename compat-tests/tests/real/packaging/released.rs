@@ -33,8 +33,8 @@ struct Released {
 }
 
 impl Released {
-    /// Unpacks an archive, gives its nodes ports of this test, and starts ZooKeeper on the tree in `tree`.
-    fn unpack(release: &str, archive: &str, ports: &[u16], tree: Option<(&str, u16)>) -> Released {
+    /// Unpacks an archive, gives its nodes ports of this test, and starts ZooKeeper on the data directory and port in `znodes`.
+    fn unpack(release: &str, archive: &str, ports: &[u16], znodes: Option<(&str, u16)>) -> Released {
         let site = TestSite::new(&format!("released-{archive}")).unwrap();
         let root = site.unique_directory(archive).unwrap();
         let file = released_file(release, &format!("{archive}.tar.gz"));
@@ -43,7 +43,7 @@ impl Released {
         // The files of a whole cluster are in a directory that is named after the archive.
         let directory = [root.join(archive), root.clone()].into_iter().find(|directory| directory.is_dir()).unwrap();
         let mut ports: Vec<(u16, u16)> = ports.iter().map(|port| (*port, site.next_port())).collect();
-        let zookeeper = tree.map(|(data, port)| {
+        let zookeeper = znodes.map(|(data, port)| {
             let defaults = Properties::new().with("dataDir", directory.join(data).display()).with("maxClientCnxns", 60);
             let zookeeper = ZooKeeperEnsemble::start_with(&site, 1, ZooKeeperVersion::V3_9_5, &defaults).unwrap();
             let here = zookeeper.server_address(0).rsplit_once(':').unwrap().1.parse().unwrap();
@@ -73,7 +73,7 @@ impl Released {
     fn start(&mut self, nodes: &[&str]) {
         for node in nodes {
             self.adapt(&self.directory.join(format!("{node}.properties")));
-            // A broker that was armed by hand remembers the voters.
+            // A broker that got the migration settings by hand remembers the voters.
             let remembered = self.directory.join(format!("data/{node}/kedge-metadata-source.json"));
             if remembered.exists() {
                 self.adapt(&remembered);
@@ -158,14 +158,14 @@ fn a_broker_on_zookeeper_opens_what_it_stored() {
     a_single_node_is_whole(&node);
 }
 
-/// A whole cluster, and the commands of its move.
-struct Moved(Released);
+/// A whole cluster, and the commands of its migration.
+struct Migrated(Released);
 
-impl Moved {
-    fn open(archive: &str, tree: Option<(&str, u16)>) -> Moved {
-        let mut cluster = Released::unpack(FORMAT_1, archive, &[26901, 26902, 26903, 26911, 26912, 26913], tree);
+impl Migrated {
+    fn open(archive: &str, znodes: Option<(&str, u16)>) -> Migrated {
+        let mut cluster = Released::unpack(FORMAT_1, archive, &[26901, 26902, 26903, 26911, 26912, 26913], znodes);
         cluster.start(&["controller1", "controller2", "controller3", "broker1", "broker2", "broker3"]);
-        Moved(cluster)
+        Migrated(cluster)
     }
 
     fn migrate(&self, words: &str) -> (i32, String) {
@@ -174,13 +174,13 @@ impl Moved {
     }
 
     /// Waits for a state in which so many brokers take their metadata from the log.
-    fn wait_for(&self, states: &[&str], on_the_log: usize) {
-        wait_for(format!("{states:?} with {on_the_log} brokers on the log"), || {
+    fn wait_for(&self, states: &[&str], follows_quorum: usize) {
+        wait_for(format!("{states:?} with {follows_quorum} brokers that follow the metadata log"), || {
             let (_, text) = self.migrate("status --json");
             let status: serde_json::Value = serde_json::from_str(&text).map_err(|error| format!("{error}: {text}"))?;
             let brokers = status["brokers"].as_object().into_iter().flat_map(|brokers| brokers.values());
             let follow = brokers.filter(|broker| broker["follows_log"] == true).count();
-            let is_there = states.iter().any(|state| status["state"] == *state) && follow == on_the_log;
+            let is_there = states.iter().any(|state| status["state"] == *state) && follow == follows_quorum;
             if is_there { Ok(()) } else { Err(text) }
         });
     }
@@ -209,11 +209,11 @@ impl Moved {
     }
 }
 
-const TREE: Option<(&str, u16)> = Some(("zk/data", 26900));
+const ZNODES: Option<(&str, u16)> = Some(("zk/data", 26900));
 
 #[test]
 fn a_cluster_in_dual_goes_on_to_the_end() {
-    let cluster = Moved::open("dual", TREE);
+    let cluster = Migrated::open("dual", ZNODES);
     cluster.wait_for(&["dual"], 3);
     cluster.is_whole();
     wait_for("both sides are equal", || match cluster.migrate("verify") {
@@ -227,7 +227,7 @@ fn a_cluster_in_dual_goes_on_to_the_end() {
 
 #[test]
 fn a_cluster_in_dual_goes_back() {
-    let cluster = Moved::open("dual", TREE);
+    let cluster = Migrated::open("dual", ZNODES);
     cluster.wait_for(&["dual"], 3);
     cluster.order("rollback");
     cluster.wait_for(&["zk", "prepared"], 0);
@@ -235,8 +235,8 @@ fn a_cluster_in_dual_goes_back() {
 }
 
 #[test]
-fn a_cluster_that_has_moved_needs_no_zookeeper_and_can_return_to_an_empty_one() {
-    let cluster = Moved::open("final", None);
+fn a_migrated_cluster_needs_no_zookeeper_and_can_return_to_an_empty_one() {
+    let cluster = Migrated::open("final", None);
     cluster.wait_for(&["final"], 3);
     cluster.is_whole();
     let zookeeper = ZooKeeperEnsemble::start(&cluster.0.site, 1, ZooKeeperVersion::V3_9_5).unwrap();

@@ -16,7 +16,7 @@ use kedge_real_parts::{
     eventually, skipped,
 };
 
-use crate::packaging::dist::tree::{self, Tree};
+use crate::packaging::dist::installation::{self, Installation};
 
 const HOST: (&str, Ipv4Addr) = ("kafka", Ipv4Addr::new(172, 22, 33, 204));
 const TOPIC: &str = "my_topic_srebro.cn";
@@ -30,16 +30,16 @@ fn the_tutorials_steps_read_the_same_on_kedge_and_on_apache() {
     if let Some(reason) = network.refused() {
         skipped("an address of a second interface; 127.0.0.2 is advertised", reason);
     }
-    let tree = Tree::unpack(&site, &network.host(0), site.unique_directory("tree").unwrap());
-    let file = tree.combined_node(1);
-    let (apache, config) = on_apache(&site, &tree, &file);
-    let kedge = on_kedge(&site, &tree, &file);
+    let installation = Installation::unpack(&site, &network.host(0), site.unique_directory("tree").unwrap());
+    let file = installation.combined_node(1);
+    let (apache, config) = on_apache(&site, &installation, &file);
+    let kedge = on_kedge(&site, &installation, &file);
     assert_eq!(kedge.join("\n"), apache.join("\n"));
     let all = kedge.join("\n");
     assert!(all.contains(&format!("Created topic {TOPIC}.")) && all.contains("collides with existing topic"), "{all}");
-    assert!(all.contains(&format!("sent to {}\n", tree.advertised_host())), "{all}");
+    assert!(all.contains(&format!("sent to {}\n", installation.advertised_host())), "{all}");
     assert!(all.contains("hello\nworld\n") && all.contains("LeaderId:1"), "{all}");
-    take_turns(&site, &tree, &config, &[Turn::Kedge, Turn::Apache, Turn::Kedge], "hello\nworld\n");
+    take_turns(&site, &installation, &config, &[Turn::Kedge, Turn::Apache, Turn::Kedge], "hello\nworld\n");
 }
 
 /// The tutorial's own release, and the one that CI has. Kedge begins, on what Apache formatted and never started.
@@ -49,10 +49,10 @@ fn both_releases_and_kedge_take_turns() {
     use kedge_real_parts::TEST_CLUSTER_ID;
     for version in [ClassPath::Kafka3_7_1, ClassPath::Kafka3_9_2] {
         let site = TestSite::new(&format!("turns_{version:?}")).unwrap();
-        let tree = Tree::build(&site);
-        let config = apache_node(&site, &tree, &tree.combined_node(1)).with_version(version);
+        let installation = Installation::build(&site);
+        let config = apache_node(&site, &installation, &installation.combined_node(1)).with_version(version);
         let config = config.format_storage(TEST_CLUSTER_ID).unwrap();
-        take_turns(&site, &tree, &config, &[Turn::Kedge, Turn::Apache, Turn::Kedge, Turn::Apache], "");
+        take_turns(&site, &installation, &config, &[Turn::Kedge, Turn::Apache, Turn::Kedge, Turn::Apache], "");
     }
 }
 
@@ -63,17 +63,18 @@ fn tools_of_the_tutorials_release_say_the_same_of_both() {
     use kedge_real_parts::TEST_CLUSTER_ID;
     let release = ClassPath::Kafka3_7_1;
     let site = TestSite::new("tutorial_release").unwrap();
-    let tree = Tree::build(&site);
-    let file = tree.combined_node(1);
-    let config = apache_node(&site, &tree, &file).with_version(release).format_storage(TEST_CLUSTER_ID).unwrap();
+    let installation = Installation::build(&site);
+    let file = installation.combined_node(1);
+    let config =
+        apache_node(&site, &installation, &file).with_version(release).format_storage(TEST_CLUSTER_ID).unwrap();
     let mut node = config.start().unwrap();
-    let apache = clients(&site, &tree, release).join("\n");
+    let apache = clients(&site, &installation, release).join("\n");
     assert!(apache.contains("hello\nworld\n") && apache.contains("LeaderId:1 voter true"), "{apache}");
     node.stop().unwrap();
-    assert_eq!(tree.run("kafka-storage.sh", &["format", "-t", TEST_CLUSTER_ID, "-c", &file], "").0, 0);
-    assert_eq!(tree.run("kafka-server-start.sh", &["-daemon", &file], "").0, 0);
-    tree.wait_until_started("kafkaServer.out");
-    assert_eq!(clients(&site, &tree, release).join("\n"), apache);
+    assert_eq!(installation.run("kafka-storage.sh", &["format", "-t", TEST_CLUSTER_ID, "-c", &file], "").0, 0);
+    assert_eq!(installation.run("kafka-server-start.sh", &["-daemon", &file], "").0, 0);
+    installation.wait_until_started("kafkaServer.out");
+    assert_eq!(clients(&site, &installation, release).join("\n"), apache);
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -84,22 +85,22 @@ enum Turn {
 
 /// The same file and the same directories under one product after the other: each finds the topics, the records and the group's
 /// offsets that the other left, and leaves some itself. `unread` is what the topic holds before the first turn.
-fn take_turns(site: &TestSite, tree: &Tree, config: &KafkaConfig, turns: &[Turn], unread: &str) {
+fn take_turns(site: &TestSite, installation: &Installation, config: &KafkaConfig, turns: &[Turn], unread: &str) {
     let (file, mut unread) = (config.write().unwrap().display().to_string(), unread.to_owned());
     for (number, turn) in turns.iter().enumerate() {
         let name = format!("turn-{number}-{turn:?}");
         match turn {
             Turn::Apache => {
                 let mut node = config.clone().start().unwrap();
-                take_turn(tree, number, &name, &unread);
+                take_turn(installation, number, &name, &unread);
                 node.stop().unwrap();
             }
             Turn::Kedge => {
                 let mut command = Command::new(KedgeProcess::binary().unwrap());
                 command.args(["server", &file]).current_dir(site.directory());
-                let mut node = ManagedProcess::spawn(site, &name, tree.host.command(command)).unwrap();
+                let mut node = ManagedProcess::spawn(site, &name, installation.host.command(command)).unwrap();
                 node.wait_for_log_line(&["Kafka Server started"], SOON).unwrap();
-                take_turn(tree, number, &name, &unread);
+                take_turn(installation, number, &name, &unread);
                 assert!(node.terminate_and_wait(SOON).unwrap().success());
             }
         }
@@ -110,11 +111,11 @@ fn take_turns(site: &TestSite, tree: &Tree, config: &KafkaConfig, turns: &[Turn]
     }
 }
 
-fn take_turn(tree: &Tree, number: usize, name: &str, unread: &str) {
-    let bootstrap = tree.bootstrap();
+fn take_turn(installation: &Installation, number: usize, name: &str, unread: &str) {
+    let bootstrap = installation.bootstrap();
     let run = |script: &str, args: &str, input: &str| {
         let args: Vec<&str> = ["--bootstrap-server", &bootstrap].into_iter().chain(args.split(' ')).collect();
-        let (code, out, err) = tree.run(script, &args, input);
+        let (code, out, err) = installation.run(script, &args, input);
         assert_eq!(code, 0, "{name}: {script} {args:?}: {out}{err}");
         out
     };
@@ -130,29 +131,29 @@ fn take_turn(tree: &Tree, number: usize, name: &str, unread: &str) {
     assert_eq!(run("kafka-console-consumer.sh", &read, ""), expected, "{name}");
 }
 
-fn on_kedge(site: &TestSite, tree: &Tree, file: &str) -> Vec<String> {
-    let data = tree.path("data").display().to_string();
-    let mut steps = storage(&data, |args| tree.run("kafka-storage.sh", &with_config(args, file), ""));
+fn on_kedge(site: &TestSite, installation: &Installation, file: &str) -> Vec<String> {
+    let data = installation.path("data").display().to_string();
+    let mut steps = storage(&data, |args| installation.run("kafka-storage.sh", &with_config(args, file), ""));
     // The command of the tutorial's systemd unit, with `-daemon` because systemd runs it in the foreground.
-    assert_eq!(tree.run("kafka-server-start.sh", &["-daemon", file], "").0, 0);
-    tree.wait_until_started("kafkaServer.out");
-    steps.extend(clients(site, tree, ClassPath::Kafka3_9_2));
+    assert_eq!(installation.run("kafka-server-start.sh", &["-daemon", file], "").0, 0);
+    installation.wait_until_started("kafkaServer.out");
+    steps.extend(clients(site, installation, ClassPath::Kafka3_9_2));
     steps.push(shell(site, &data));
-    assert_eq!(tree.run("kafka-server-stop.sh", &[], "").0, 0);
-    tree.wait_until_ended();
-    assert!(tree.path("data/.kafka_cleanshutdown").is_file());
+    assert_eq!(installation.run("kafka-server-stop.sh", &[], "").0, 0);
+    installation.wait_until_ended();
+    assert!(installation.path("data/.kafka_cleanshutdown").is_file());
     steps
 }
 
-/// Apache's node on the tree's host, with the tree's file and a directory of its own.
-fn apache_node(site: &TestSite, tree: &Tree, file: &str) -> KafkaConfig {
+/// Apache's node on the installation's host, with the installation's file and a directory of its own.
+fn apache_node(site: &TestSite, installation: &Installation, file: &str) -> KafkaConfig {
     let properties = Properties::read(Path::new(file)).unwrap().without("log.dirs");
-    let config = KafkaConfig::kraft_combined(site, 1).unwrap().on(&tree.host);
+    let config = KafkaConfig::kraft_combined(site, 1).unwrap().on(&installation.host);
     with_all(config, &properties)
 }
 
-fn on_apache(site: &TestSite, tree: &Tree, file: &str) -> (Vec<String>, KafkaConfig) {
-    let config = apache_node(site, tree, file);
+fn on_apache(site: &TestSite, installation: &Installation, file: &str) -> (Vec<String>, KafkaConfig) {
+    let config = apache_node(site, installation, file);
     let (data, file) = (config.log_dir().display().to_string(), config.write().unwrap().display().to_string());
     let mut steps = storage(&data, |args| {
         let ToolOutput { status, stdout, stderr, .. } =
@@ -160,7 +161,7 @@ fn on_apache(site: &TestSite, tree: &Tree, file: &str) -> (Vec<String>, KafkaCon
         (status.code().unwrap_or(-1), stdout, stderr)
     });
     let mut node = config.start().unwrap();
-    steps.extend(clients(site, tree, ClassPath::Kafka3_9_2));
+    steps.extend(clients(site, installation, ClassPath::Kafka3_9_2));
     steps.push(shell(site, &data));
     node.stop().unwrap();
     (steps, node.config().clone())
@@ -171,7 +172,7 @@ fn with_config<'a>(args: &[&'a str], config: &'a str) -> Vec<&'a str> {
 }
 
 /// A cluster's id, the format, and the format once more.
-fn storage(data: &str, run: impl Fn(&[&str]) -> tree::Ran) -> Vec<String> {
+fn storage(data: &str, run: impl Fn(&[&str]) -> installation::Ran) -> Vec<String> {
     let (code, id, _) = run(&["random-uuid"]);
     let id = id.trim().to_owned();
     assert!(code == 0 && id.len() == 22 && !id.starts_with('-'), "{id}");
@@ -185,8 +186,8 @@ fn storage(data: &str, run: impl Fn(&[&str]) -> tree::Ran) -> Vec<String> {
 }
 
 /// The tutorial's clients on the node's host, as Apache's own tools: they connect to `localhost`, and are sent to what is advertised.
-fn clients(site: &TestSite, tree: &Tree, release: ClassPath) -> Vec<String> {
-    let (host, bootstrap) = (&tree.host, &tree.bootstrap());
+fn clients(site: &TestSite, installation: &Installation, release: ClassPath) -> Vec<String> {
+    let (host, bootstrap) = (&installation.host, &installation.bootstrap());
     let run = |tool: JavaTool| tool.of_version(release).on(host).run().unwrap();
     let nobody = MetadataRequest { topics: Some(Vec::new().into()), ..MetadataRequest::default() };
     let address = bootstrap.replace("localhost", "127.0.0.1");

@@ -22,7 +22,7 @@ use kedge_real_parts::{
     Host, HostNetwork, JavaTool, ManagedProcess, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion, skipped,
 };
 
-use crate::packaging::{Product, dist::tree::Tree};
+use crate::packaging::{Product, dist::installation::Installation};
 
 /// The tutorial's edits, word for word.
 const FOUR_KEYS: &str = include_str!("../../../tutorials/tut0-broker.properties");
@@ -79,7 +79,7 @@ fn follow(product: Product) {
 
     // As in the tutorial, Kafka's application logs are in the log directory.
     for name in ["server.log", "kafkaServer-gc.log"] {
-        std::fs::write(tutorial.brokers[0].tree.path("logs").join(name), "[2026-01-01] INFO a line\n").unwrap();
+        std::fs::write(tutorial.brokers[0].installation.path("logs").join(name), "[2026-01-01] INFO a line\n").unwrap();
     }
     tutorial.brokers[0].start();
     client.run(|| [TOPIC, LINES].map(|topic| wait_for_full_isr(&all, topic, SOON))).unwrap();
@@ -114,13 +114,13 @@ struct Tutorial {
     network: HostNetwork,
 }
 
-/// Kafka, unpacked on a host. Kedge's process belongs to the tree, Apache's to the test.
+/// Kafka, unpacked on a host. Kedge's process belongs to the installation, Apache's to the test.
 struct Broker {
     site: TestSite,
     product: Product,
     host: Host,
     port: u16,
-    tree: Tree,
+    installation: Installation,
     apache: Option<ManagedProcess>,
 }
 
@@ -140,16 +140,17 @@ impl Tutorial {
     /// Unpacks Kafka in `app/kafka` of a host and edits its stock file.
     fn unpack(&self, product: Product, host_index: usize, broker_id: usize) -> Broker {
         let host = self.network.host(host_index);
-        let tree = Tree::unpack(&self.site, &host, self.site.unique_directory(host.name()).unwrap().join("app/kafka"));
+        let installation =
+            Installation::unpack(&self.site, &host, self.site.unique_directory(host.name()).unwrap().join("app/kafka"));
         let is_local = self.network.refused().is_some();
         let port = if is_local { self.site.next_port() } else { BROKER_PORT };
-        let file = tree.path("config/server.properties");
+        let file = installation.path("config/server.properties");
         let mut text = std::fs::read_to_string(&file).unwrap();
         for line in FOUR_KEYS.lines() {
             let (key, value) = line.split_once('=').unwrap();
             let value = match key {
                 "broker.id" => broker_id.to_string(),
-                "log.dirs" => value.replace("/app/kafka/logs", &tree.path("logs").display().to_string()),
+                "log.dirs" => value.replace("/app/kafka/logs", &installation.path("logs").display().to_string()),
                 "zookeeper.connect" => self.zookeeper.connect_string(""),
                 _ => value.to_owned(),
             };
@@ -160,7 +161,7 @@ impl Tutorial {
             text += &format!("listeners=PLAINTEXT://127.0.0.1:{port}\nkedge.admin.listen=\n");
         }
         std::fs::write(&file, text).unwrap();
-        Broker { site: self.site.clone(), product, host, port, tree, apache: None }
+        Broker { site: self.site.clone(), product, host, port, installation, apache: None }
     }
 
     fn client(&self) -> Host {
@@ -230,7 +231,7 @@ fn said(what: &str, tool: JavaTool) -> String {
 
 impl Broker {
     fn config(&self) -> String {
-        self.tree.path("config/server.properties").display().to_string()
+        self.installation.path("config/server.properties").display().to_string()
     }
 
     /// The tutorial's command, typed on a terminal that is closed then. How long it took.
@@ -240,7 +241,7 @@ impl Broker {
             Product::Kedge => {
                 let line = "bin/kafka-server-start.sh -daemon config/server.properties";
                 // A terminal that closes hangs up on what was started there.
-                let typed = self.tree.run("/usr/bin/script", &["-qec", line, "/dev/null"], "");
+                let typed = self.installation.run("/usr/bin/script", &["-qec", line, "/dev/null"], "");
                 assert_eq!(typed.0, 0, "{typed:?}");
             }
             Product::Apache => {
@@ -253,7 +254,7 @@ impl Broker {
 
     fn wait_until_started(&self) {
         match self.product {
-            Product::Kedge => self.tree.wait_until_started("kafkaServer.out"),
+            Product::Kedge => self.installation.wait_until_started("kafkaServer.out"),
             // With the tools' log level it prints no "started" line. The steps that need the broker wait for it.
             Product::Apache => {}
         }
@@ -265,7 +266,7 @@ impl Broker {
     }
 
     fn kill(&mut self) {
-        self.tree.kill();
+        self.installation.kill();
         self.apache = None;
     }
 
@@ -274,8 +275,8 @@ impl Broker {
             apache.terminate_and_wait(SOON).unwrap();
             return;
         }
-        assert_eq!(self.tree.run("kafka-server-stop.sh", &[], "").0, 0);
-        self.tree.wait_until_ended();
+        assert_eq!(self.installation.run("kafka-server-stop.sh", &[], "").0, 0);
+        self.installation.wait_until_ended();
     }
 }
 
@@ -315,7 +316,7 @@ fn a_number_given_twice(tutorial: &Tutorial) -> String {
     let second = tutorial.unpack(tutorial.brokers[1].product, 3, 1);
     let (code, said) = match second.product {
         Product::Kedge => {
-            let (code, out, err) = second.tree.run("kafka-server-start.sh", &["config/server.properties"], "");
+            let (code, out, err) = second.installation.run("kafka-server-start.sh", &["config/server.properties"], "");
             (code, out + &err)
         }
         Product::Apache => {

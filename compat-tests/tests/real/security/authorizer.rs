@@ -15,12 +15,12 @@ use kedge_protocol::split_mix::Random;
 use kedge_real_parts::{JavaProgram, JavaTool, KedgeProcess, TEST_CLUSTER_ID, TestSite};
 
 const SEED: u64 = 0x6b65_6467;
-/// Clusters, each with rules and settings of its own.
+/// Clusters, each with ACLs and settings of its own.
 const CLUSTERS: usize = 250;
 const RULES_MAX: u64 = 12;
 const QUESTIONS: usize = 40;
 
-/// Few and alike, so that rules meet: prefixes of each other, what sorts before and after `*`, letters of several bytes.
+/// Few and alike, so that ACLs overlap: prefixes of each other, what sorts before and after `*`, letters of several bytes.
 const NAMES: [&str; 14] =
     ["a", "ab", "abc", "abd", "b", "orders", "orders-eu", "ord", "*", "!", "hardcode", "é", "éa", "kafka-cluster"];
 const PRINCIPALS: [&str; 6] = ["User:alice", "User:bob", "User:*", "Group:alice", "User:CN=x,O=y", "User:a:b"];
@@ -112,12 +112,12 @@ fn ten_thousand_requests_are_judged_as_apaches_authorizer_does() {
     assert!(allowed > expected.len() / 10 && allowed < expected.len() * 9 / 10, "{allowed} of {}", expected.len());
     for (number, (apache, (is_allowed, question))) in answers.iter().zip(&expected).enumerate() {
         let ours = if *is_allowed { "ALLOWED" } else { "DENIED" };
-        assert_eq!(ours, *apache, "question {number}: {question}; rules and questions are in {}", files[0].display());
+        assert_eq!(ours, *apache, "question {number}: {question}; ACLs and questions are in {}", files[0].display());
     }
 }
 
 #[test]
-fn a_user_without_rights_neither_sees_nor_makes_a_topic() {
+fn a_user_without_permissions_neither_sees_nor_creates_a_topic() {
     let site = TestSite::new("a_node_with_rights").unwrap();
     let [nodes, clients, controller] = [(); 3].map(|()| site.next_port());
     let file = site.directory().join("server.properties");

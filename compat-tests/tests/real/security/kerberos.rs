@@ -59,7 +59,7 @@ fn secured() -> Properties {
 }
 
 #[test]
-fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
+fn a_cluster_with_only_kerberos_is_served_and_migrates() {
     let site = TestSite::new("kerberos").unwrap();
     let files = Credentials::new(&site);
     let mut kdc = start_kdc(&site);
@@ -142,7 +142,7 @@ fn a_cluster_that_knows_kerberos_alone_is_served_and_moves() {
     });
     zookeeper.kill_server(0);
     zookeeper.restart_server(0).unwrap();
-    subject.log_in_with(files.write("client.properties", client(&node)).as_ref());
+    subject.authenticate_with(files.write("client.properties", client(&node)).as_ref());
     subject.forward();
     subject.back();
     subject.forward();

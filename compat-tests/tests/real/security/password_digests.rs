@@ -34,7 +34,7 @@ fn password_digests_are_reported_only_on_the_inter_broker_listener() {
 }
 
 #[test]
-fn a_client_cannot_make_a_broker_log_in_at_its_address() {
+fn a_client_cannot_make_a_broker_authenticate_at_its_address() {
     let site = TestSite::new("password_to_client").unwrap();
     let log_in_to_others = |config: KafkaConfig| {
         let listeners = format!("PLAINTEXT://{},SECURED://127.0.0.1:{}", config.bootstrap(), site.next_port());

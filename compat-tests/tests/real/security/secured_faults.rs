@@ -195,7 +195,7 @@ fn files_in(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 }
 
 /// Passwords among a broker's dynamic configs, as Apache's tool writes them before the broker's first start.
-fn plant_in_the_tree(site: &TestSite, zookeeper: &ZooKeeperEnsemble) {
+fn plant_in_zookeeper(site: &TestSite, zookeeper: &ZooKeeperEnsemble) {
     zookeeper.shell(&["create", CHROOT]).unwrap().success().unwrap();
     let configs = format!(
         "password.encoder.secret=planted-encoder,listener.name.clients.ssl.keystore.password={STORE_PASSWORD},\
@@ -218,7 +218,7 @@ fn dumps(site: &TestSite, controller: &Kedge) -> [String; 2] {
     })
 }
 
-/// On ZooKeeper, through a move, on the quorum and back.
+/// On ZooKeeper, during a migration, on the quorum, and after a rollback.
 #[test]
 fn no_secret_is_printed() {
     let site = TestSite::new("secured_secrets").unwrap();
@@ -226,19 +226,19 @@ fn no_secret_is_printed() {
     let jaas = "Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_kafka=\"planted-zk\"; };";
     let zookeeper =
         ZooKeeperEnsemble::start_with_logins(&site, ZooKeeperVersion::V3_9_5, jaas, &Properties::new()).unwrap();
-    plant_in_the_tree(&site, &zookeeper);
+    plant_in_zookeeper(&site, &zookeeper);
     site.set_variable("KEDGE_LOG", "trace,kafka.request.logger=trace,zookeeper_async=trace");
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 2, n_brokers: 1 };
     let mut subject = ClusterBuilder::new(&site, Route::Separate, shape)
         .zookeeper(zookeeper)
-        // There is no authorizer, so only a super user may tell the broker where to log in.
+        // There is no authorizer, so only a super user may tell the broker where to authenticate.
         .properties(&planted(&site, &credentials).with("super.users", "User:alice"))
         .each_broker(|config| {
             let listeners = format!("BROKERS://{},CLIENTS://127.0.0.1:{}", config.bootstrap(), site.next_port());
             config.with("listeners", listeners)
         })
         .prepare();
-    subject.log_in_with(Path::new(&credentials.client_file(ALICE)));
+    subject.authenticate_with(Path::new(&credentials.client_file(ALICE)));
     let bootstrap = subject.cluster.brokers[0].address_of("CLIENTS");
     let private_key = std::fs::read_to_string(credentials.path("node.key")).unwrap().lines().nth(2).unwrap().to_owned();
     // Also search for the password as Rust prints a byte slice.

@@ -37,7 +37,8 @@ fn secured(credentials: &Credentials) -> Properties {
         .with("super.users", "User:node;User:admin")
 }
 
-/// A broker's config, and the address of its secured listener. The plain one is for the load, which has no right beside its topic and groups.
+/// A broker's config, and the address of its secured listener. The plain one is for the load, which has no permission except for its topic
+/// and groups.
 fn broker(site: &TestSite, config: KafkaConfig, secured: &Properties) -> (KafkaConfig, String) {
     let address = format!("127.0.0.1:{}", site.next_port());
     let listeners = format!("PLAINTEXT://{},SASL_SSL://{address}", config.bootstrap());
@@ -97,7 +98,7 @@ fn on_zookeeper_with_either_as_the_controller() {
     let mut kedge = Kedge::start(&site, kedge);
     let brokers = Brokers::new(&credentials, at_apache, at_kedge);
     let mut traffic = Traffic::begin(&site, &brokers, [apache.bootstrap(), kedge.bootstrap()]);
-    let users = brokers.grant("apache-rules");
+    let users = brokers.grant("under-apache");
 
     apache.kill();
     traffic.wait_until_alone(KEDGE);
@@ -106,7 +107,7 @@ fn on_zookeeper_with_either_as_the_controller() {
     apache.restart().unwrap();
     traffic.wait_until_whole();
     brokers.revoke(users);
-    let users = brokers.grant("kedge-rules");
+    let users = brokers.grant("under-kedge");
 
     kedge.kill();
     traffic.wait_until_alone(APACHE);
@@ -145,7 +146,7 @@ fn on_a_quorum_of_kedge() {
     let users = brokers.grant("quorum");
 
     let is_active = |node: &&mut Kedge| node.metric("kafka_controller_kafkacontroller_activecontrollercount") > 0.0;
-    quorum.iter_mut().find(is_active).expect("one rules").kill();
+    quorum.iter_mut().find(is_active).expect("an active controller").kill();
     apache.kill();
     traffic.wait_until_alone(KEDGE);
     apache.restart().unwrap();

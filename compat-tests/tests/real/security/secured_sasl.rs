@@ -23,7 +23,7 @@ const USERS: &[&str] = &[
     "SCRAM-SHA-512=[name=broker,password=\"lion\"]",
 ];
 
-/// A controller and two brokers, none of which talks to another one without a log-in. Of all clients only alice has rights.
+/// A controller and two brokers, which authenticate to each other. Of all clients, only alice has permissions.
 fn cluster(site: &TestSite, credentials: &Credentials, extra: &Properties) -> Vec<Kedge> {
     let protocols = "CONTROLLER:SASL_PLAINTEXT,CLIENTS:SASL_SSL,BROKERS:SASL_PLAINTEXT";
     let nodes = "user_node=\"hare\" username=\"node\" password=\"hare\"";
@@ -66,7 +66,7 @@ fn cluster(site: &TestSite, credentials: &Credentials, extra: &Properties) -> Ve
     nodes
 }
 
-/// Every way in which alice logs in by SASL.
+/// Every way in which alice authenticates by SASL.
 fn logins<'a>(credentials: &'a Credentials, (token_id, hmac): &'a (String, String)) -> [Login<'a>; 5] {
     [
         ALICE,
@@ -78,7 +78,7 @@ fn logins<'a>(credentials: &'a Credentials, (token_id, hmac): &'a (String, Strin
 }
 
 #[test]
-fn clients_log_in_by_each_mechanism_and_brokers_replicate() {
+fn clients_authenticate_by_each_mechanism_and_brokers_replicate() {
     let site = TestSite::new("secured_sasl").unwrap();
     let credentials = Credentials::new(&site);
     let nodes = cluster(&site, &credentials, &Properties::new());
@@ -98,7 +98,7 @@ fn clients_log_in_by_each_mechanism_and_brokers_replicate() {
 
 /// KIP-368.
 #[test]
-fn a_client_logs_in_again_on_its_connection_by_each_mechanism() {
+fn a_client_reauthenticates_on_its_connection_by_each_mechanism() {
     let site = TestSite::new("secured_sasl_again").unwrap();
     let credentials = Credentials::new(&site);
     let nodes = cluster(&site, &credentials, &Properties::new().with("connections.max.reauth.ms", 2_000));
@@ -128,7 +128,7 @@ fn a_client_is_held_to_its_quotas_and_another_one_is_not() {
 
 /// What a listener's clients are told is what Apache Kafka tells them.
 #[test]
-fn whoever_is_turned_away_reads_apaches_words() {
+fn a_rejected_client_gets_apache_kafka_s_error_message() {
     let site = TestSite::new("secured_sasl_refusals").unwrap();
     let credentials = Credentials::new(&site);
     let combined = |node_id| {

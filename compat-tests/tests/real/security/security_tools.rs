@@ -51,7 +51,7 @@ const LINES: &[&str] = &[
     "tokens --expire --expiry-time-period -1 --hmac AAAA",
 ];
 
-/// A node that clients log in to. The admin's password is known to this test alone.
+/// A node that clients authenticate to. The admin's password is known to this test alone.
 fn secured(site: &TestSite, node_id: i32) -> KafkaConfig {
     let config = KafkaConfig::kraft_combined(site, node_id).unwrap();
     let listeners = config.properties().get("listeners").unwrap().replace("PLAINTEXT://", "SASL_PLAINTEXT://");

@@ -5,7 +5,7 @@ use std::{fmt, time::Duration};
 use kedge_plan::steps::StepName;
 use kedge_protocol::split_mix::Random;
 
-use super::{Restart, Schedule, State, Task, Work, plan::Plan};
+use super::{Activity, Restart, Schedule, State, Task, plan::Plan};
 use crate::chaos::{command::Command, scenario::LaterStep};
 
 const SPARE_TASKS_PER_LOSS: usize = 8;
@@ -17,7 +17,7 @@ const LATEST_KILLS_MS: [u64; 3] = [30, 100, 400];
 pub struct LogLoss {
     /// How many voters lose their logs.
     pub n_voters: usize,
-    /// Whether `recover` also gets the file of [`Work::BackUp`].
+    /// Whether `recover` also gets the file of [`Activity::BackUp`].
     pub passes_old_backup: bool,
     /// When a first `recover --execute` gets SIGKILL.
     pub kill_after: Option<Duration>,
@@ -50,18 +50,18 @@ impl Schedule {
         let mut has_backup = false;
         for task in std::mem::take(&mut self.tasks) {
             self.tasks.push(task.clone());
-            runs_last_release &= task.work != Work::Restart(Restart::NewRelease);
+            runs_last_release &= task.activity != Activity::Restart(Restart::NewRelease);
             if runs_last_release || !matches!(task.state, State::Dual | State::Final) {
                 continue;
             }
-            let added = |work| Task { work, state: task.state, spare: task.spare };
+            let added = |activity| Task { activity, state: task.state, spare: task.spare };
             if !has_backup {
                 has_backup = true;
-                self.tasks.push(added(Work::BackUp));
+                self.tasks.push(added(Activity::BackUp));
             }
-            if is_milestone(&task.work) || task.spare.is_some() && random.one_in(SPARE_TASKS_PER_LOSS) {
+            if is_milestone(&task.activity) || task.spare.is_some() && random.one_in(SPARE_TASKS_PER_LOSS) {
                 let losses = draw_losses(&mut random, self.scenario.n_voters(), amount);
-                self.tasks.extend(losses.into_iter().map(Work::LoseLogs).map(added));
+                self.tasks.extend(losses.into_iter().map(Activity::LoseLogs).map(added));
             }
         }
         self
@@ -76,29 +76,29 @@ impl Schedule {
         };
         let state_before = self.tasks[release - 1].state;
         let quorum_size = self.scenario.n_voters();
-        let task = |work, state| Task { work, state, spare: None };
+        let task = |activity, state| Task { activity, state, spare: None };
         let mut added = Vec::new();
         for loss in draw_losses(&mut Random::new(self.seed.reverse_bits()), quorum_size, amount) {
             if loss.is_minority_of(quorum_size) {
-                added.push(task(Work::LoseLogs(loss), State::ApacheLeads));
+                added.push(task(Activity::LoseLogs(loss), State::ApacheLeads));
             } else {
                 // Kedge runs the recovered quorum, so the operator repeats the handover.
-                added.push(task(Work::LoseLogs(loss), state_before));
+                added.push(task(Activity::LoseLogs(loss), state_before));
                 added.extend(Plan::of_handover(&self.scenario, state_before).forward(StepName::Handover));
             }
         }
         self.tasks.splice(handover + 1..handover + 1, added);
-        if !self.tasks.iter().any(|task| task.work == Work::BackUp) {
-            self.tasks.insert(release, task(Work::BackUp, state_before));
+        if !self.tasks.iter().any(|task| task.activity == Activity::BackUp) {
+            self.tasks.insert(release, task(Activity::BackUp, state_before));
         }
         self
     }
 }
 
 /// After these, the cluster is in `dual`, is in `final`, runs without ZooKeeper, or has its dynamic voters.
-fn is_milestone(work: &Work) -> bool {
-    matches!(work, Work::RotateController | Work::StopZooKeeper)
-        || matches!(work.command(), Some(Command::Finalize | Command::RemoveController))
+fn is_milestone(activity: &Activity) -> bool {
+    matches!(activity, Activity::RotateController | Activity::StopZooKeeper)
+        || matches!(activity.command(), Some(Command::Finalize | Command::RemoveController))
 }
 
 /// Each complication goes to one of the recoveries. A single voter has only one, which gets it half of the time.

@@ -14,7 +14,7 @@ use kedge_plan::{
     world::{self, Event, Failure, World},
 };
 
-use super::{Action, Node, Restart, State, Step, Task, Work};
+use super::{Action, Activity, Node, Restart, State, Step, Task};
 use crate::chaos::command::Command;
 
 const FIRST_BROKER_ID: BrokerId = 1;
@@ -24,7 +24,7 @@ pub(super) struct Model {
     nodes: Nodes,
     journal: Vec<Entry>,
     pub(super) state: State,
-    /// The state before a handover, and after its way back.
+    /// The state before a handover, and after the quorum is taken back.
     pub(super) final_state: State,
     pub(super) tasks: Vec<Task>,
 }
@@ -49,7 +49,7 @@ impl Model {
 
     fn start(&mut self, id: BrokerId, Intent { step, setup }: Intent) {
         use StepName as S;
-        let voter = Work::Restart(Restart::Voter(setup));
+        let voter = Activity::Restart(Restart::Voter(setup));
         match (step, setup) {
             // They start with the cluster, before its clients.
             (S::StartControllers, Setup::Migration) => {}
@@ -57,8 +57,8 @@ impl Model {
             (S::OnlyVoter, Setup::Apache4) => self.add(voter, State::ApacheAlone),
             (S::FirstVoter, Setup::Apache4) => self.add(voter, State::ApacheFollows),
             (S::OnlyVoter | S::FirstVoter, Setup::KedgeKraft) => self.add(voter, self.final_state),
-            (S::StopBrokers, Setup::Stopped) => self.add(Work::StopBrokers, State::Stopped),
-            (S::StopBrokers, Setup::Original) => self.add(Work::StartOldBrokers, State::ZooKeeper),
+            (S::StopBrokers, Setup::Stopped) => self.add(Activity::StopBrokers, State::Stopped),
+            (S::StopBrokers, Setup::Original) => self.add(Activity::StartOldBrokers, State::ZooKeeper),
             (S::StartKraft, Setup::KedgeKraft) => self.add(round(Action::StartBrokers), State::Converted),
             _ => panic!("no task gives a node the setup {setup:?} in the step {step}"),
         }
@@ -66,17 +66,17 @@ impl Model {
 
     fn restart_broker(&mut self, id: BrokerId, setup: Setup) {
         let broker = Node::Broker((id - FIRST_BROKER_ID) as usize);
-        match self.tasks.last_mut().map(|task| &mut task.work) {
-            Some(Work::Restart(Restart::Brokers(to, brokers))) if *to == setup => brokers.push(broker),
-            _ => self.add(Work::Restart(Restart::Brokers(setup, vec![broker])), self.state),
+        match self.tasks.last_mut().map(|task| &mut task.activity) {
+            Some(Activity::Restart(Restart::Brokers(to, brokers))) if *to == setup => brokers.push(broker),
+            _ => self.add(Activity::Restart(Restart::Brokers(setup, vec![broker])), self.state),
         }
     }
 
-    fn add(&mut self, work: Work, state: State) {
+    fn add(&mut self, activity: Activity, state: State) {
         self.state = state;
         // On the offline route, one task does the same on every broker.
-        if self.tasks.last().is_none_or(|last| last.work != work) {
-            self.tasks.push(Task { work, state, spare: None });
+        if self.tasks.last().is_none_or(|last| last.activity != activity) {
+            self.tasks.push(Task { activity, state, spare: None });
         }
     }
 }
@@ -88,8 +88,8 @@ fn process(procedure: &Procedure, id: BrokerId, setup: Setup) -> Process {
     }
 }
 
-fn round(action: Action) -> Work {
-    Work::Round(vec![Step { at: Duration::ZERO, action }])
+fn round(action: Action) -> Activity {
+    Activity::Round(vec![Step { at: Duration::ZERO, action }])
 }
 
 /// The command of an operation that gets a round, and the state in which that has to end.

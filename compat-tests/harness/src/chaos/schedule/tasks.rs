@@ -5,7 +5,7 @@ use std::time::Duration;
 use kedge_plan::steps::{Setup, StepName};
 
 use super::{
-    Action, Node, Restart, Spare, State, Step, Task, Work,
+    Action, Activity, Node, Restart, Spare, State, Step, Task,
     draw::{Draw, Targets},
     plan::Plan,
 };
@@ -31,7 +31,7 @@ pub(super) fn of_run(
         builder.undo();
     } else {
         builder.targets.n_zookeeper_servers = 0;
-        builder.add(Work::StopZooKeeper);
+        builder.add(Activity::StopZooKeeper);
     }
     match scenario.later_step {
         LaterStep::Handover => builder.hand_over(),
@@ -96,7 +96,7 @@ impl Builder {
         let route = self.scenario.route;
         self.forward(StepName::OtherBrokers);
         if route != Route::ApacheBrokers {
-            self.add(Work::RotateController);
+            self.add(Activity::RotateController);
         }
         self.lose_broker();
         if route == Route::Combined {
@@ -115,7 +115,7 @@ impl Builder {
             self.fill(end_of_dual, n_rounds_in_dual, |it| it.round(None));
         }
         self.lose_broker();
-        self.add(Work::RotateController);
+        self.add(Activity::RotateController);
         self.forward(StepName::Finalize);
         self.restart_kedge_brokers(Setup::KedgeKraft);
     }
@@ -136,7 +136,7 @@ impl Builder {
         }
         self.forward(StepName::StartKraft);
         self.upgrade();
-        self.add(Work::RotateController);
+        self.add(Activity::RotateController);
     }
 
     /// A plan leaves them with their ZooKeeper-mode files. Unlike in a plan, a broker that leads the quorum restarts first.
@@ -166,9 +166,9 @@ impl Builder {
         if self.state == State::ApacheAlone {
             self.round(None);
         } else {
-            self.add(Work::Restart(Restart::ApprovedVoters));
+            self.add(Activity::Restart(Restart::ApprovedVoters));
             self.forward(StepName::Handover);
-            self.add(Work::Restart(Restart::ApprovedVoters));
+            self.add(Activity::Restart(Restart::ApprovedVoters));
         }
         self.back(StepName::ConvertFiles);
     }
@@ -176,7 +176,7 @@ impl Builder {
     fn replace_voter(&mut self) {
         self.command(Command::UpgradeQuorum, self.state);
         self.targets.n_controllers += 1;
-        self.add(Work::StartNewController);
+        self.add(Activity::StartNewController);
         self.command(Command::AddController, self.state);
         self.command(Command::RemoveController, self.state);
     }
@@ -193,20 +193,20 @@ impl Builder {
 
     /// Adds the engine's tasks, with the scenario's faults and mistakes.
     fn follow(&mut self, planned: &[Task]) {
-        for Task { work, state, .. } in planned.iter().cloned() {
-            if let Some(command) = work.command() {
+        for Task { activity, state, .. } in planned.iter().cloned() {
+            if let Some(command) = activity.command() {
                 self.command(command, state);
                 continue;
             }
-            if work == Work::StopBrokers {
+            if activity == Activity::StopBrokers {
                 self.run_out_of_order();
             }
             self.state = state;
             self.targets.n_brokers = if state == State::Stopped { 0 } else { self.scenario.brokers };
-            match work {
-                Work::Round(steps) => self.start_converted_brokers(steps),
-                Work::Restart(restart) => self.restart(restart),
-                _ => self.add(work),
+            match activity {
+                Activity::Round(steps) => self.start_converted_brokers(steps),
+                Activity::Restart(restart) => self.restart(restart),
+                _ => self.add(activity),
             }
         }
     }
@@ -214,12 +214,12 @@ impl Builder {
     fn start_converted_brokers(&mut self, mut steps: Vec<Step>) {
         self.targets.has_apache_brokers = false;
         steps.extend(self.faults(&[ELECTED]));
-        self.add(Work::Round(steps));
+        self.add(Activity::Round(steps));
         self.after_change();
     }
 
-    fn add(&mut self, work: Work) {
-        self.tasks.push(Task { work, state: self.state, spare: None });
+    fn add(&mut self, activity: Activity) {
+        self.tasks.push(Task { activity, state: self.state, spare: None });
     }
 
     fn restart(&mut self, restart: Restart) {
@@ -234,7 +234,7 @@ impl Builder {
         }
         let replaces_a_broker = restart == Restart::Voter(Setup::Apache4) && !self.scenario.has_separate_controllers();
         self.targets.has_apache_brokers = keeps_apache_brokers || replaces_a_broker;
-        self.add(Work::Restart(restart));
+        self.add(Activity::Restart(restart));
         self.after_change();
     }
 
@@ -256,7 +256,7 @@ impl Builder {
                 |it: &Mistake| matches!(it, Mistake::Interrupted | Mistake::Repeated | Mistake::Concurrent);
             self.draw.insert(&mut steps, Action::Run(command, self.mistake().filter(is_of_command)));
         }
-        self.add(Work::Round(steps));
+        self.add(Activity::Round(steps));
     }
 
     fn faults(&mut self, state_changes: &[&'static str]) -> Vec<Step> {
@@ -277,7 +277,7 @@ impl Builder {
 
     fn lose_broker(&mut self) {
         if self.favors_data_loss && self.may_lose_data() && !self.runs_last_release {
-            self.add(Work::LoseBroker);
+            self.add(Activity::LoseBroker);
         }
     }
 
@@ -297,14 +297,14 @@ impl Builder {
         };
         if let Some(mistake) = self.mistake().filter(is_possible).filter(|_| keeps_state) {
             let node = self.draw.number();
-            self.add(Work::StartPrevious(mistake, node));
+            self.add(Activity::StartPrevious(mistake, node));
         }
         if let Some(active) = self.active_kedge_controller()
             && self.scenario.faults == Faults::Clock
             && !self.runs_last_release
         {
             let steps = self.draw.only_clock_steps(active);
-            self.add(Work::Round(steps));
+            self.add(Activity::Round(steps));
         }
     }
 
@@ -323,7 +323,7 @@ impl Builder {
         if self.mistake() != Some(Mistake::OutOfOrder) {
             return;
         }
-        let is_dynamic = self.tasks.iter().any(|task| task.work == Work::StartNewController);
+        let is_dynamic = self.tasks.iter().any(|task| task.activity == Activity::StartNewController);
         let mut commands = match self.state {
             State::ZooKeeper => vec![Export, Adopt],
             State::Prepared => vec![Finalize, Undo, Release, Export],
@@ -336,6 +336,6 @@ impl Builder {
         if self.state == State::Dual && self.scenario.route == Route::Combined {
             commands.push(Dismiss);
         }
-        self.add(Work::OutOfOrder(commands));
+        self.add(Activity::OutOfOrder(commands));
     }
 }

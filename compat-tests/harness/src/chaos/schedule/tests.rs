@@ -18,7 +18,10 @@ fn schedules() -> impl Iterator<Item = Schedule> {
 }
 
 fn rounds(schedule: &Schedule) -> impl Iterator<Item = &Vec<Step>> {
-    schedule.tasks.iter().filter_map(|task| if let Work::Round(steps) = &task.work { Some(steps) } else { None })
+    schedule
+        .tasks
+        .iter()
+        .filter_map(|task| if let Activity::Round(steps) = &task.activity { Some(steps) } else { None })
 }
 
 fn all_rounds() -> Vec<Vec<Step>> {
@@ -47,8 +50,8 @@ fn a_seed_always_gives_the_same_schedule() {
 #[test]
 fn the_engine_takes_each_route_forward_and_back() {
     let line = |task: &Task| {
-        let work = task.work.command().map_or(task.work.to_string(), |command| command.to_string());
-        format!("  {work}; then {:?}\n", task.state)
+        let activity = task.activity.command().map_or(task.activity.to_string(), |command| command.to_string());
+        format!("  {activity}; then {:?}\n", task.state)
     };
     let outline = |number| {
         let scenario =
@@ -102,12 +105,12 @@ fn seven_rounds_have_every_kind_of_random_fault() {
 fn every_run_makes_its_mistake() {
     for schedule in schedules() {
         let mistake = schedule.scenario.mistake;
-        let is_made = |task: &Task| match &task.work {
-            Work::Round(steps) => {
+        let is_made = |task: &Task| match &task.activity {
+            Activity::Round(steps) => {
                 steps.iter().any(|it| matches!(it.action, Action::Run(_, Some(made)) if made == mistake))
             }
-            Work::OutOfOrder(_) => mistake == Mistake::OutOfOrder,
-            Work::StartPrevious(made, _) => *made == mistake,
+            Activity::OutOfOrder(_) => mistake == Mistake::OutOfOrder,
+            Activity::StartPrevious(made, _) => *made == mistake,
             _ => false,
         };
         assert!(schedule.tasks.iter().any(is_made), "{schedule}");
@@ -176,7 +179,7 @@ fn a_power_loss_leaves_one_replica_healthy_where_logs_are_not_compared() {
             .filter(move |it| never_compares || matches!(it.state, State::ApacheFollows | State::ApacheLeads))
     });
     for task in tasks {
-        let Work::Round(steps) = task.work else { continue };
+        let Activity::Round(steps) = task.activity else { continue };
         let is_fault = |action: &&Action| action.kind().is_some() && !matches!(action, Action::Run(..));
         let faults: Vec<&Action> = steps.iter().map(|step| &step.action).filter(is_fault).collect();
         match faults[..] {
@@ -216,8 +219,8 @@ fn the_fixed_set_has_every_fault_of_the_runs_with_data_loss() {
 #[test]
 fn zookeeper_is_left_alone_once_it_is_stopped() {
     for schedule in schedules() {
-        let later = schedule.tasks.iter().skip_while(|task| task.work != Work::StopZooKeeper).skip(1);
-        assert!(later.into_iter().all(|task| !format!("{:?}", task.work).contains("ZooKeeper(")), "{schedule}");
+        let later = schedule.tasks.iter().skip_while(|task| task.activity != Activity::StopZooKeeper).skip(1);
+        assert!(later.into_iter().all(|task| !format!("{:?}", task.activity).contains("ZooKeeper(")), "{schedule}");
     }
 }
 
@@ -225,11 +228,11 @@ fn zookeeper_is_left_alone_once_it_is_stopped() {
 fn losses_of_metadata_logs_follow_a_backup_and_change_no_other_task() {
     for schedule in schedules() {
         let mut tasks = schedule.clone().with_log_losses(LogLosses::One).tasks;
-        let is_added = |task: &mut Task| matches!(task.work, Work::BackUp | Work::LoseLogs(_));
+        let is_added = |task: &mut Task| matches!(task.activity, Activity::BackUp | Activity::LoseLogs(_));
         let added: Vec<Task> = tasks.extract_if(.., is_added).collect();
         assert_eq!(tasks, schedule.tasks);
         assert_eq!(added.is_empty(), schedule.scenario.route == Route::Offline);
-        assert!(added.first().is_none_or(|task| task.work == Work::BackUp && task.spare.is_none()));
+        assert!(added.first().is_none_or(|task| task.activity == Activity::BackUp && task.spare.is_none()));
     }
 }
 
@@ -243,8 +246,8 @@ fn every_loss_in_a_handover_happens_while_apache_kafka_leads() {
         }
         let mut sizes = BTreeSet::new();
         for (index, task) in tasks.iter().enumerate() {
-            let Work::LoseLogs(loss) = task.work else { continue };
-            assert!(tasks[..index].iter().any(|task| task.work == Work::BackUp));
+            let Activity::LoseLogs(loss) = task.activity else { continue };
+            assert!(tasks[..index].iter().any(|task| task.activity == Activity::BackUp));
             assert_eq!(tasks[index - 1].state, State::ApacheLeads);
             assert_eq!(task.state == State::ApacheLeads, loss.n_voters == 1);
             sizes.insert(loss.n_voters);
@@ -255,7 +258,7 @@ fn every_loss_in_a_handover_happens_while_apache_kafka_leads() {
 
 #[test]
 fn only_three_runs_of_the_set_lose_metadata_logs() {
-    let loses_logs = |run: &Schedule| run.tasks.iter().any(|task| matches!(task.work, Work::LoseLogs(_)));
+    let loses_logs = |run: &Schedule| run.tasks.iter().any(|task| matches!(task.activity, Activity::LoseLogs(_)));
     let numbers: Vec<u64> = (1..).map_while(set::run).filter(loses_logs).map(|run| run.seed).collect();
     assert_eq!(numbers, [37, 38, 39]);
 }

@@ -109,7 +109,7 @@ fn assert_kedge_refuses(handover: &Handover, id: i32) {
 fn apache_kafka_gets_the_quorum_after_an_undo_and_a_second_finalization() {
     let site = TestSite::new("apache_4_after_undo").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 2 };
-    let mut subject = MigrationCluster::prepare_unarmed(&site, shape, &default_sessions());
+    let mut subject = MigrationCluster::prepare_without_migration_settings(&site, shape, &default_sessions());
     let load = start_load(&subject.cluster);
     subject.forward();
     subject.finalize();

@@ -5,7 +5,7 @@ use std::fs;
 use kedge_harness::{
     Kedge,
     cluster::{node_id, short_sessions, with_all},
-    migration::unarmed,
+    migration::without_migration_settings,
     node::Program,
     recovery::{segment, write_records},
     secured::{ACL_AUTHORIZER, Credentials, Login, PLAIN, SCRAM},
@@ -100,7 +100,9 @@ fn the_page_does_what_it_says() {
     let lines = journey.page.real(&lines.text);
     for id in [1, 2] {
         let added = lines.lines().map(|line| line.split_once('=').unwrap());
-        let config = added.fold(unarmed(journey.subject.config(id)), |config, (key, value)| config.with(key, value));
+        let config = added.fold(without_migration_settings(journey.subject.config(id)), |config, (key, value)| {
+            config.with(key, value)
+        });
         journey.subject.configs[id as usize - 1] = config;
         journey.roll(id, Start::MigrationMode);
     }
@@ -378,14 +380,14 @@ fn every_reason_to_wait_is_named_and_apache_kafka_3_7_migrates_with_two_log_dire
         .with("inter.broker.listener.name", "OTHER")
         .with("listener.security.protocol.map", "OTHER:PLAINTEXT,CONTROLLER:PLAINTEXT");
     let controller = &mut journey.subject.operator.cluster.controllers[0];
-    let right = controller.config.clone();
-    controller.config = with_all(right.clone(), &other_listener);
+    let correct = controller.config.clone();
+    controller.config = with_all(correct.clone(), &other_listener);
     journey.format_again(&["--release-version", "3.7"]);
     journey.roll(1, Start::MigrationMode);
     journey.subject.operator.wait_for_status("the refusal", |status| {
         contains(&status["brokers"]["1"]["registration_refusal"], "does not advertise OTHER")
     });
-    journey.subject.operator.restart_controller(0, |_| right);
+    journey.subject.operator.restart_controller(0, |_| correct);
 
     let fitting = journey.subject.config(2).clone();
     let listeners = format!("PLAINTEXT://{},CONTROL://127.0.0.1:{}", fitting.bootstrap(), site.next_port());
@@ -440,7 +442,7 @@ fn a_secured_cluster_keeps_its_users_and_acls() {
         config.with("listeners", listeners)
     });
     let mut subject = ApacheMigration::start(builder, Start::MigrationMode);
-    subject.operator.log_in_with(credentials.client_file(Login::Password("PLAIN", "node", "hare")).as_ref());
+    subject.operator.authenticate_with(credentials.client_file(Login::Password("PLAIN", "node", "hare")).as_ref());
     let mut journey = Journey::of(subject);
     let wait_for_topics = |login, expected: &str| {
         for port in ports {

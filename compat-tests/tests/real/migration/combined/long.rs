@@ -278,7 +278,7 @@ fn secured_migration(admin: Login, change: impl Fn(KafkaConfig) -> KafkaConfig) 
         .properties(&min_isr_2())
         .each_broker(|it| change(secured(&credentials, it)))
         .prepare();
-    subject.log_in_with(credentials.client_file(admin).as_ref());
+    subject.authenticate_with(credentials.client_file(admin).as_ref());
     let plain = subject.cluster.bootstrap();
     for line in [
         "configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=planted-tiger]",
@@ -409,7 +409,7 @@ fn a_broker_that_is_added_in_dual_write_finds_the_voters() {
     subject.back();
     subject.dismiss_voters().success().unwrap();
     for broker in &subject.cluster.brokers {
-        assert_eq!(node_calls::describe(&broker.bootstrap()).unwrap()["is_armed"], false);
+        assert_eq!(node_calls::describe(&broker.bootstrap()).unwrap()["has_migration_settings"], false);
     }
     load.wait_for_more(100, SOON);
     assert_eq!(load.stop_and_judge(SOON).faults, []);

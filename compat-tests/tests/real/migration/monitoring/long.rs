@@ -7,7 +7,7 @@ use super::*;
 const CANARY: &str = "__kedge_canary";
 
 fn monitored(site: &TestSite, shape: Shape, extra: &Properties, more: &[&str]) -> MigrationCluster {
-    let subject = MigrationCluster::prepare_unarmed(site, shape, extra);
+    let subject = MigrationCluster::prepare_without_migration_settings(site, shape, extra);
     subject.command("monitor", &[&["--canary", "on", "--guard-rails", "on"], more].concat()).success().unwrap();
     subject.forward();
     subject

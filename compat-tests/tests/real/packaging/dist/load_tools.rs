@@ -3,8 +3,9 @@
 use kedge_real_parts::{JavaTool, TestSite};
 
 use super::{
-    Differences, is_long,
-    tree::{self, Tree},
+    Differences,
+    installation::{self, Installation},
+    is_long,
 };
 
 const PRODUCED: &str = "0 records sent, 0.000000 records/sec (0.00 MB/sec), 0.00 ms avg latency, 0.00 ms max latency, \
@@ -31,10 +32,10 @@ fn form(text: &str) -> String {
     form
 }
 
-pub(super) fn check(site: &TestSite, tree: &Tree, differences: &mut Differences) {
-    let bootstrap = tree.bootstrap();
+pub(super) fn check(site: &TestSite, installation: &Installation, differences: &mut Differences) {
+    let bootstrap = installation.bootstrap();
     let ours = |script: &str, line: &str| {
-        let ran = tree.run(script, &line.split(' ').collect::<Vec<_>>(), "");
+        let ran = installation.run(script, &line.split(' ').collect::<Vec<_>>(), "");
         assert_eq!(ran.0, 0, "{line}: {ran:?}");
         ran.1
     };
@@ -70,7 +71,7 @@ pub(super) fn check(site: &TestSite, tree: &Tree, differences: &mut Differences)
         ("EndToEndLatency", latency("round-trip"), LATENCY),
     ] {
         let tool = JavaTool::new(site, &format!("org.apache.kafka.tools.{class}")).args(line.split(' '));
-        let (code, said) = tree::outcome(tool);
+        let (code, said) = installation::outcome(tool);
         // The line of progress has as many decimal places as its number needs.
         let said: String = said.split_inclusive('\n').filter(|line| !line.contains('\t')).collect();
         differences.note(class, &(0, expected.to_owned()), &(code, form(&said)));

@@ -37,7 +37,7 @@ pub(super) fn leave_zookeeper(tutorial: &Tutorial) -> Vec<ManagedProcess> {
     quorum.controllers
 }
 
-/// The tool finds no fault: it writes the tree as it always did. Nobody obeys, and `status` says who did what.
+/// The tool succeeds, because it only writes to ZooKeeper. No broker applies the change, and `status` reports it.
 fn an_old_tool_is_named(quorum: &Quorum<'_>) {
     let tutorial = quorum.tutorial;
     let said = tutorial.topics("--create --replication-factor 1 --partitions 1 --topic too-late");

@@ -9,7 +9,7 @@ use std::{
 use kedge_harness::{SOON, wait_for};
 use kedge_real_parts::{ClassPath, Host, HostNetwork, JavaTool, KedgeProcess, ManagedProcess, TestSite, skipped};
 
-use crate::packaging::{Product, dist::tree::Tree};
+use crate::packaging::{Product, dist::installation::Installation};
 
 const FILES: [&str; 3] = [
     include_str!("../../../../tutorials/tut1-master.properties"),
@@ -19,7 +19,8 @@ const FILES: [&str; 3] = [
 const START_SCRIPT: &str = include_str!("../../../../tutorials/tut1-start.sh");
 /// Where that script expects Kafka.
 const KAFKA_HOME: &str = "/home/kafka01/";
-/// The broker that is started by the script, from a drop-in tree; Kedge's alone, since Apache's tree is not among the parts.
+/// The broker that is started by the script, from a drop-in installation; Kedge's alone, since Apache's installation is not among the
+/// parts.
 const BY_SCRIPT: usize = 2;
 pub(super) const NAMES: [&str; 3] = ["h1", "h2", "h3"];
 const ADDRESSES: [Ipv4Addr; 3] =
@@ -44,7 +45,7 @@ pub(super) struct Tutorial {
 struct Broker {
     /// Started by the tutorial's script, it is not the test's child: this is then the script, and has ended.
     process: ManagedProcess,
-    tree: Option<Tree>,
+    installation: Option<Installation>,
 }
 
 impl Tutorial {
@@ -136,10 +137,10 @@ impl Tutorial {
         std::fs::write(&file, &text).unwrap();
         match self.product {
             Product::Kedge if index == BY_SCRIPT => self.start_by_script(&host, &name, &text),
-            Product::Kedge => Broker { process: self.kedge(&host, &name, &["server", &file]), tree: None },
+            Product::Kedge => Broker { process: self.kedge(&host, &name, &["server", &file]), installation: None },
             Product::Apache => {
                 let broker = JavaTool::new(&self.site, "kafka.Kafka").of_version(ClassPath::Kafka2_0_0).on(&host);
-                Broker { process: broker.args([file]).spawn(&name).unwrap(), tree: None }
+                Broker { process: broker.args([file]).spawn(&name).unwrap(), installation: None }
             }
         }
     }
@@ -150,23 +151,24 @@ impl Tutorial {
         let connect = || TcpStream::connect(address).map(drop).map_err(|error| error.to_string());
         wait_for(format!("broker {} listening", index + 1), || {
             let broker = self.brokers[index].as_mut().expect("started");
-            assert!(broker.tree.is_some() || broker.process.is_running(), "broker {} has ended", index + 1);
+            assert!(broker.installation.is_some() || broker.process.is_running(), "broker {} has ended", index + 1);
             host.run(connect).unwrap()
         });
     }
 
     /// `start.sh` of the tutorial, word for word but for the place of Kafka.
     fn start_by_script(&self, host: &Host, name: &str, properties: &str) -> Broker {
-        let tree = Tree::build(&self.site);
-        std::fs::write(tree.path("config/server.properties"), properties).unwrap();
+        let installation = Installation::build(&self.site);
+        std::fs::write(installation.path("config/server.properties"), properties).unwrap();
         let script = self.site.directory().join("start.sh");
         assert!(START_SCRIPT.contains(KAFKA_HOME));
-        std::fs::write(&script, START_SCRIPT.replace(KAFKA_HOME, &tree.path("").display().to_string())).unwrap();
+        std::fs::write(&script, START_SCRIPT.replace(KAFKA_HOME, &installation.path("").display().to_string()))
+            .unwrap();
         let mut command = Command::new("bash");
         command.arg(&script);
         let mut process = ManagedProcess::spawn(&self.site, name, host.command(command)).unwrap();
         assert!(process.wait_for_exit(SOON).unwrap().success());
-        Broker { process, tree: Some(tree) }
+        Broker { process, installation: Some(installation) }
     }
 
     /// Starts `kedge ARGS` on a host.
@@ -183,10 +185,10 @@ impl Tutorial {
 
     pub(super) fn stop_brokers(&mut self) {
         for broker in self.brokers.iter_mut().rev().flatten() {
-            match &broker.tree {
-                Some(tree) => {
-                    assert_eq!(tree.run("kafka-server-stop.sh", &[], "").0, 0);
-                    tree.wait_until_ended();
+            match &broker.installation {
+                Some(installation) => {
+                    assert_eq!(installation.run("kafka-server-stop.sh", &[], "").0, 0);
+                    installation.wait_until_ended();
                 }
                 None => drop(broker.process.terminate_and_wait(SOON).unwrap()),
             }

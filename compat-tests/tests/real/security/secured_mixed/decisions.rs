@@ -41,7 +41,7 @@ pub(crate) struct Brokers<'a> {
     runtime: Runtime,
 }
 
-/// Somebody who was given a password, rights, a quota and a token through one broker.
+/// Somebody who was given a password, ACLs, a quota and a token through one broker.
 pub(crate) struct User {
     through: Broker,
     /// With signs that SCRAM and ZooKeeper's paths escape.
@@ -76,11 +76,10 @@ impl<'a> Brokers<'a> {
             let prefix = format!("{round}-{}", NAMES[through]);
             let mut user = User { through, name: format!("CN={prefix}, O=a/b*"), prefix, token: Default::default() };
             self.set_password(&user);
-            on_both("a user without rights", false, |at| self.may_describe(at, user.login(), &user.prefix));
-            let rules = rules_of(&user);
-            let made_by = |login| {
-                self.ask(through, login, &rules).unwrap().results.into_iter().map(|it| ErrorCode(it.error_code))
-            };
+            on_both("a user without permissions", false, |at| self.may_describe(at, user.login(), &user.prefix));
+            let acls = acls_of(&user);
+            let made_by =
+                |login| self.ask(through, login, &acls).unwrap().results.into_iter().map(|it| ErrorCode(it.error_code));
             assert_eq!(made_by(user.login()).next(), Some(ErrorCode::CLUSTER_AUTHORIZATION_FAILED), "{}", user.name);
             assert!(made_by(ADMIN).all(|code| code == ErrorCode::NONE), "{}", user.name);
             self.set_quota(through, &user, false);
@@ -122,8 +121,8 @@ impl<'a> Brokers<'a> {
                 permission_type: ANY,
             };
             let deleted = self.ask(other, ADMIN, &DeleteAclsRequest { filters: vec![filter] }).unwrap();
-            assert_eq!(deleted.filter_results[0].matching_acls.len(), rules_of(&user).creations.len(), "{deleted:?}");
-            on_both("the end of the rights", false, |at| self.may_describe(at, user.login(), &user.prefix));
+            assert_eq!(deleted.filter_results[0].matching_acls.len(), acls_of(&user).creations.len(), "{deleted:?}");
+            on_both("the end of the permissions", false, |at| self.may_describe(at, user.login(), &user.prefix));
 
             let deletion = alter_user_scram_credentials_request::ScramCredentialDeletion {
                 name: user.name.clone(),
@@ -145,7 +144,7 @@ impl<'a> Brokers<'a> {
             for (topic, is_allowed) in
                 [(&*user.prefix, true), (&format!("{}-denied", user.prefix), false), (TOPIC, true)]
             {
-                on_both(&format!("right of {login:?} to {topic}"), is_allowed, |at| {
+                on_both(&format!("permission of {login:?} to {topic}"), is_allowed, |at| {
                     self.may_describe(at, login, topic)
                 });
             }
@@ -229,7 +228,7 @@ impl<'a> Brokers<'a> {
         Ok(ErrorCode(topic.error_code))
     }
 
-    /// On ZooKeeper a broker that does not rule sends its client to the other one.
+    /// On ZooKeeper a broker that is not the controller sends its client to the other one.
     fn decided<R: Request>(
         &self,
         through: Broker,
@@ -276,9 +275,9 @@ fn new_token() -> CreateDelegationTokenRequest {
     }
 }
 
-/// The last one shares its pattern, and so its znode, with the rights of the load.
-fn rules_of(user: &User) -> CreateAclsRequest {
-    let rule =
+/// The last one shares its pattern, and so its znode, with the ACLs of the load.
+fn acls_of(user: &User) -> CreateAclsRequest {
+    let acl =
         |permission_type, operation: Operation, resource_pattern_type, name: &str| create_acls_request::AclCreation {
             resource_type: OF_TOPIC,
             resource_name: name.to_owned(),
@@ -289,10 +288,10 @@ fn rules_of(user: &User) -> CreateAclsRequest {
             permission_type,
         };
     let creations = vec![
-        rule(ALLOW, Write, PREFIXED, &user.prefix),
-        rule(ALLOW, Create, PREFIXED, &user.prefix),
-        rule(DENY, Describe, LITERAL, &format!("{}-denied", user.prefix)),
-        rule(ALLOW, Describe, LITERAL, TOPIC),
+        acl(ALLOW, Write, PREFIXED, &user.prefix),
+        acl(ALLOW, Create, PREFIXED, &user.prefix),
+        acl(DENY, Describe, LITERAL, &format!("{}-denied", user.prefix)),
+        acl(ALLOW, Describe, LITERAL, TOPIC),
     ];
     CreateAclsRequest { creations }
 }

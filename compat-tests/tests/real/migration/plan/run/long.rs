@@ -166,8 +166,10 @@ fn brokers_of_a_rack_restart_together_unless_they_share_a_partition() {
     let site = TestSite::new("by_rack").unwrap();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 4 };
     let properties = Properties::new().with("min.insync.replicas", 2).with("zookeeper.session.timeout.ms", 18_000);
-    let builder =
-        ClusterBuilder::new(&site, Route::None, shape).properties(&properties).unarmed().each_broker(|config| {
+    let builder = ClusterBuilder::new(&site, Route::None, shape)
+        .properties(&properties)
+        .without_migration_settings()
+        .each_broker(|config| {
             let rack = ["a", "a", "b", "c"][node_id(&config) as usize - 1];
             config.with("broker.rack", rack)
         });

@@ -23,8 +23,8 @@ fn apache_acls(site: &TestSite, connect: &str, line: &str) -> String {
 }
 
 #[test]
-fn rights_users_quotas_and_tokens_survive_every_step() {
-    let site = TestSite::new("secured_move").unwrap();
+fn acls_users_quotas_and_tokens_survive_every_step() {
+    let site = TestSite::new("secured_migration").unwrap();
     let subject = MigrationCluster::prepare(&site, SHAPE, &Properties::new());
     let zookeeper = subject.cluster.zookeeper.as_ref().expect("it runs");
     let connect = zookeeper.connect_string(CHROOT);
@@ -102,7 +102,7 @@ fn with_acls_at(site: &TestSite, url: &str) -> MigrationCluster {
         .prepare()
 }
 
-/// S1 of Kafka's own move: it copies the ACLs of `zookeeper.connect`, where there are none.
+/// Apache Kafka's own migration copies the ACLs of `zookeeper.connect`, where there are none.
 #[test]
 fn acls_in_another_ensemble_are_in_force_and_go_along() {
     let site = TestSite::new("acls_apart").unwrap();
@@ -147,7 +147,7 @@ fn acls_in_another_ensemble_are_in_force_and_go_along() {
     subject.restart_controller(0, |config| config.without(ACL_PLACE));
     wait_for("verify says KM415", || subject.command("verify", &[]).stdout.contains("KM415"));
     subject.restart_controller(0, |_| agreeing);
-    wait_for("the way back", || subject.try_order("rollback"));
+    wait_for("the rollback", || subject.try_order("rollback"));
     subject.wait_for_state(&["prepared"], SOON, |_| ());
     subject.wait_until_brokers_are(false, SOON);
     let listed = apache("--list");

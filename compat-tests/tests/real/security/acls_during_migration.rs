@@ -21,7 +21,7 @@ use serde_json::json;
 const SHAPE: Shape = Shape { n_zookeeper_servers: 1, n_controllers: 3, n_brokers: 3 };
 const TOPIC: &str = "orders";
 const RECORDS_A_PHASE: usize = 300;
-/// A rule holds on every broker after this; `docs/security.md` promises it.
+/// An ACL holds on every broker after this; `docs/security.md` promises it.
 const RULE_SPREADS_WITHIN: Duration = Duration::from_secs(5);
 
 const ALICE: Login = Login { user: "alice", password: "alice-secret" };
@@ -151,7 +151,7 @@ impl Operator {
     fn give_orders_as(&self, subject: &mut MigrationCluster, certificate: &str) {
         let to_controllers = self.credentials.client(secured::Login::Certificate(certificate));
         let keys = self.credentials.client(ADMIN).merged(&to_controllers).merged(&self.zookeeper_tls());
-        subject.log_in_with(Path::new(&self.credentials.write("migrate.properties", keys)));
+        subject.authenticate_with(Path::new(&self.credentials.write("migrate.properties", keys)));
     }
 
     /// What is wrong in the file of a controller that is not even the active one.
@@ -181,7 +181,7 @@ impl Operator {
         subject.preflight_finds(&[]);
     }
 
-    /// Carol may look once the quorum has her rule, and never order.
+    /// Carol may read the status once the quorum has her ACL, and may never execute a command.
     fn orders_need_alter(&self, subject: &mut MigrationCluster, is_dual: bool) {
         self.give_orders_as(subject, "carol");
         let act = ["--execute", "--cluster", &subject.cluster_id];
@@ -207,7 +207,7 @@ impl Operator {
     }
 
     /// Of what tools, brokers and the mirror wrote, a stranger reads no secret and changes nothing; no password was ever there.
-    fn the_tree_is_its_owner_s(&self, zookeeper: &ZooKeeperEnsemble) {
+    fn assert_znodes_are_protected(&self, zookeeper: &ZooKeeperEnsemble) {
         for (verb, path) in [("get", "/config/users/node"), ("get", "/config/users/dora"), ("delete", "/migration")] {
             let output = zookeeper.shell(&[verb, &format!("{CHROOT}{path}")]).unwrap();
             assert!(output.stderr.contains("Insufficient permission"), "{verb} {path}: {output:?}");
@@ -218,10 +218,10 @@ impl Operator {
     }
 }
 
-/// S5 of Kafka's own move: two authorizers decide at once there, and brokers answer differently. S2: a revoked token stays good.
+/// In Apache Kafka's own migration, two authorizers decide at once, so that brokers answer differently, and a revoked token stays valid.
 #[test]
-fn every_right_holds_while_a_secured_cluster_moves() {
-    let site = TestSite::new("rights_while_moving").unwrap();
+fn every_acl_holds_while_a_secured_cluster_migrates() {
+    let site = TestSite::new("acls_during_migration").unwrap();
     let (operator, zookeeper) = Operator::begin(&site);
     operator.fill_before_the_first_broker(&zookeeper);
     let mut subject = operator.start_nodes(zookeeper);
@@ -290,13 +290,13 @@ fn every_right_holds_while_a_secured_cluster_moves() {
         operator.wait_for_token(&nodes, &revoked, false);
         answers += guard.end();
     }
-    operator.the_tree_is_its_owner_s(subject.cluster.zookeeper.as_ref().unwrap());
+    operator.assert_znodes_are_protected(subject.cluster.zookeeper.as_ref().unwrap());
     subject.stop_zookeeper();
     rule_for_carol("--add");
     wait_for_right(&brokers, CAROL, TOPIC, true);
     load.wait_for_more(RECORDS_A_PHASE, SOON);
     load.stop_and_judge(SOON);
-    println!("{answers} answers about rights, all as they had to be");
+    println!("{answers} answers about permissions, all as they had to be");
 
     // The password has survived every step: it opens the keystore that only the dynamic config names.
     let first = &mut subject.cluster.brokers[0];

@@ -26,24 +26,24 @@ const TUTORIAL_HOME: &str = "/home/application/kafka_2.13-3.7.1";
 /// Exit code, standard output, standard error.
 pub(crate) type Ran = (i32, String, String);
 
-pub(crate) struct Tree {
+pub(crate) struct Installation {
     pub(crate) host: Host,
     root: PathBuf,
     ports: (u16, u16),
 }
 
-impl Tree {
+impl Installation {
     /// Builds it with `scripts/dist.sh`.
-    pub(crate) fn build(site: &TestSite) -> Tree {
-        Tree::unpack(site, &Host::loopback(), site.unique_directory("tree").unwrap())
+    pub(crate) fn build(site: &TestSite) -> Installation {
+        Installation::unpack(site, &Host::loopback(), site.unique_directory("tree").unwrap())
     }
 
     /// Builds it in `root`; its scripts run on that host.
-    pub(crate) fn unpack(site: &TestSite, host: &Host, root: PathBuf) -> Tree {
+    pub(crate) fn unpack(site: &TestSite, host: &Host, root: PathBuf) -> Installation {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/dist.sh");
         let binary = KedgeProcess::binary().unwrap();
         stdout_of(Command::new(script).arg(&root).env("KEDGE_BIN", binary));
-        Tree { host: host.clone(), root, ports: (site.next_port(), site.next_port()) }
+        Installation { host: host.clone(), root, ports: (site.next_port(), site.next_port()) }
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
@@ -113,7 +113,7 @@ impl Tree {
         eventually(START_DEADLINE, "started line", is_started).unwrap();
     }
 
-    /// Ids of this tree's processes.
+    /// Ids of this installation's processes.
     fn pids(&self) -> Vec<i32> {
         let binary = self.path("bin/kedge").canonicalize().unwrap();
         let files = std::fs::read_dir(self.path("logs"))
@@ -186,7 +186,7 @@ impl Tree {
     }
 }
 
-impl Drop for Tree {
+impl Drop for Installation {
     fn drop(&mut self) {
         self.kill();
     }

@@ -61,14 +61,14 @@ public final class CruiseControl {
 
             throttle(partition, brokers, "100000000");
             say("start", reassign(partition, List.of(2, 3)));
-            await("the end of the move", () -> reassignments().isEmpty() && isInSync(partition, List.of(2, 3)));
+            await("the end of the reassignment", () -> reassignments().isEmpty() && isInSync(partition, List.of(2, 3)));
             unthrottle(partition, brokers);
             say("new order", reassign(partition, List.of(3, 2)));
             say("preferred leader", elect(partition));
             await("the leader", () -> describe(partition).leader().id() == 3);
             say("preferred leader again", elect(partition));
             say("back", reassign(partition, List.of(1, 2)));
-            await("the way back", () -> reassignments().isEmpty() && isInSync(partition, List.of(1, 2)));
+            await("the original replicas", () -> reassignments().isEmpty() && isInSync(partition, List.of(1, 2)));
 
             TopicPartitionReplica replica = new TopicPartitionReplica(partition.topic(), partition.partition(), 1);
             say("directories", admin.describeLogDirs(brokers).allDescriptions().get().get(1).keySet().size());

@@ -88,13 +88,15 @@ enum Disks {
     Required,
 }
 
+type ConfigChange = fn(KafkaConfig) -> KafkaConfig;
+
 /// The cluster on which a test's steps run. See the module.
 pub struct FixedSchedule {
     site: TestSite,
     layout: Layout,
     program: Program,
     properties: Properties,
-    changes: Vec<(i32, fn(KafkaConfig) -> KafkaConfig)>,
+    changes: Vec<(i32, ConfigChange)>,
     disks: Disks,
     needs_namespaces: bool,
     has_workload: bool,
@@ -127,7 +129,7 @@ impl FixedSchedule {
     }
 
     /// Changes the configuration of the broker with this ID, after all properties are set.
-    pub fn change_broker(mut self, id: i32, change: fn(KafkaConfig) -> KafkaConfig) -> FixedSchedule {
+    pub fn change_broker(mut self, id: i32, change: ConfigChange) -> FixedSchedule {
         self.changes.push((id, change));
         self
     }

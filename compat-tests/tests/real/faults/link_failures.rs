@@ -27,6 +27,8 @@ fn a_topic_created_while_its_broker_is_cut_from_zookeeper_keeps_its_retention() 
         config.with("log.retention.ms", 1_000).with("log.retention.check.interval.ms", 200)
     };
     let schedule = FixedSchedule::new("cut_from_zookeeper", Layout::ZooKeeper).in_namespaces();
+    // The workload would double the time of this test. In the short run, `chaos.rs` has it under link faults.
+    let schedule = if cfg!(feature = "long") { schedule } else { schedule.without_workload() };
     schedule.change_broker(2, long_session_and_short_retention).run(|run| {
         // A later config change could make the broker read the one that it has missed.
         run.pause_metadata_writes();

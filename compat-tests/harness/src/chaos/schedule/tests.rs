@@ -163,6 +163,8 @@ fn every_fault_ends_within_its_round() {
                 Action::Damage(node, _) => !awaited.contains_key(&Some(node)),
                 Action::Restart(_) => awaited.is_empty(),
                 Action::StartBrokers | Action::Run(..) | Action::WaitForLog(_) => true,
+                // Only fixed schedules have these.
+                Action::Stop(_) | Action::ReplaceDisks(_) => false,
             };
             assert!(is_legal, "{action} in {steps:?}");
         }

@@ -12,7 +12,7 @@ use kedge_config::{
     Properties,
     kraft::{listener_prefix, property_line},
 };
-use kedge_files::names::run::{ADDITIONS_FILE_SUFFIX, CLIENT_FILE, CONTROLLER_FILE_PREFIX, SECRET_FILE};
+use kedge_files::names::run::{ADDITIONS_FILE_SUFFIX, CLIENT_FILE, CONTROLLER_FILE_PREFIX};
 use kedge_metadata_state::BrokerId;
 use kedge_security::{Secret, sasl::jaas};
 
@@ -47,7 +47,7 @@ pub struct Login {
 pub struct Files {
     /// Each file's content, by file name.
     pub texts: BTreeMap<String, String>,
-    /// The text of [`SECRET_FILE`], which only its owner may read.
+    /// The text of [`SECRET_FILE`](kedge_files::names::run::SECRET_FILE), which only its owner may read.
     pub secret: Option<Secret>,
     /// Whether the brokers have credentials that are not in their properties files.
     pub needs_jaas_file: bool,

@@ -15,13 +15,9 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_admin::kraft_properties;
 use kedge_client::tool::{ToolError, in_file};
 use kedge_config::kraft::property_line;
-use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE};
+use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE, SECRET_FILE};
 use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
-use kedge_plan::{
-    commands,
-    files::{BROKER_PROVIDER, SECRET_FILE_NAME},
-    steps::Setup,
-};
+use kedge_plan::{commands, files::BROKER_PROVIDER, steps::Setup};
 use kedge_report::view;
 
 use crate::{
@@ -102,7 +98,7 @@ fn write_migration_file(job: &Job, dir: &Path) -> Result<PathBuf, ToolError> {
         content.extend(b"\n\n");
     }
     if let Some((planned, text)) = &assignment.secret_file {
-        let path = dir.join(SECRET_FILE_NAME);
+        let path = dir.join(SECRET_FILE);
         replace(&path, text.as_bytes())?;
         replacements.push((planned.clone(), path.display().to_string()));
     }

@@ -46,7 +46,7 @@
 //! fixed length, and a quorum that loses its majority while it holds the claim leaves the cluster without an active
 //! controller.
 //!
-//! The model check in `migration/simulator` explores the interleavings of this code with crashes and deposed leaders,
+//! The model check in `migration/model-check` explores the interleavings of this code with crashes and deposed leaders,
 //! and `broker/simulator` runs it with real brokers. The planted bugs `DriverTrustsSilence` and `FinalIsNotResumed`
 //! show that they notice a violation.
 //!

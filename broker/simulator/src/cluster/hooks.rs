@@ -10,7 +10,7 @@ use kedge_migration::{
     node_api::{NoAnswer, NodeDescription},
     readiness::{Findings, QuorumFindings},
     runtime::ports::SecondReader,
-    verify::TreeSummary,
+    verify::ZnodeSummary,
 };
 use kedge_node::node::MigrationHooks;
 use parking_lot::Mutex;
@@ -103,12 +103,12 @@ impl SecondReader for Reader {
         self.model.findings(brokers, quorum).await
     }
 
-    async fn tree_summary(&self) -> Result<TreeSummary, NoAnswer> {
+    async fn znode_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
         self.connect().await?;
-        self.model.tree_summary().await
+        self.model.znode_summary().await
     }
 
-    async fn followed_summary(&self) -> Result<TreeSummary, NoAnswer> {
+    async fn followed_summary(&self) -> Result<ZnodeSummary, NoAnswer> {
         self.connect().await?;
         self.model.followed_summary().await
     }

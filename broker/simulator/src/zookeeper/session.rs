@@ -8,7 +8,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_zookeeper::{
     follow::{Changes, Follow},
     model_client::ModelConnector,
-    zk::{CreateKind, Found, MultiError, Op, OpResult, Read, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
+    zk::{CreateKind, MultiError, Op, OpResult, Read, ReadResult, Stat, Zk, ZkConnector, ZkError, ZkEvent, ZkEvents},
     znodes,
 };
 use tokio::{

@@ -1,4 +1,4 @@
-//! Every broker is fenced, but still answers clients (`docs/decisions/0035-metadata-lists-a-broker.md`).
+//! Every broker is fenced, but still answers clients. `broker/api/src/handlers/metadata.rs` says why a broker then lists itself.
 
 use kedge_harness::{
     SOON,

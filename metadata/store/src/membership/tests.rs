@@ -1,4 +1,4 @@
-//! Single transitions of a broker process. `migration/simulator` runs whole migrations on them.
+//! Single transitions of a broker process. `migration/model-check` runs whole migrations on them.
 
 use Authority::{KRaft, ZooKeeper};
 

@@ -22,7 +22,7 @@ use kedge_plan::{
     cluster::Cluster,
     files::{self, Inputs, Login},
     layout::{self, Layout, Paths},
-    procedure::{self, Procedure},
+    procedure::Procedure,
     refusals,
     routes::{Plan, Route},
     runbook, screen,

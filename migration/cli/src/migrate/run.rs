@@ -19,7 +19,7 @@ use kedge_config::read_text;
 use kedge_files::names::run::{PLAN_FILE, RUN_LOG_FILE};
 use kedge_plan::{
     engine::{Options, Outcome},
-    procedure::{self, Procedure},
+    procedure::Procedure,
     state::{Direction, Fact},
     steps::StepName,
     world::{Failure, World as _},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use kedge_migration::state::{DriverState, MOVES};
+use kedge_migration::state::{DriverState, TRANSITIONS};
 use kedge_model_check::{Bounds, Failure, Goal, PlantedBug, Violation, check};
 
 #[test]
@@ -15,7 +15,7 @@ fn no_interleaving_within_the_bounds_violates_a_property() {
         visited.extend(summary.driver_states);
     }
     // The model records only the states of the active controller.
-    let expected = MOVES.iter().map(|(state, _)| *state).filter(|state| *state != DriverState::Standby);
+    let expected = TRANSITIONS.iter().map(|(state, _)| *state).filter(|state| *state != DriverState::Standby);
     assert_eq!(visited, expected.collect::<BTreeSet<_>>());
 }
 

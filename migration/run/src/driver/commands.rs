@@ -3,11 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use kedge_admin::logins::LoginArgs;
-use kedge_files::names::run::MIGRATION_FILE;
+use kedge_files::names::run::{CLIENT_FILE, MIGRATION_FILE};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
     commands::{Commands, OfflineNode, Value},
-    files::CLIENT_FILE_NAME,
     procedure::Procedure,
 };
 
@@ -20,7 +19,7 @@ pub fn logins(given: &LoginArgs, plan_dir: &Path, procedure: &Procedure) -> Logi
     logins.command_config = logins.command_config.or(procedure.paths.command_config.as_ref().map(PathBuf::from));
     logins.command_config = logins.command_config();
     logins.controller_config =
-        logins.controller_config.or(procedure.has_client_file.then(|| plan_dir.join(CLIENT_FILE_NAME)));
+        logins.controller_config.or(procedure.has_client_file.then(|| plan_dir.join(CLIENT_FILE)));
     logins
 }
 

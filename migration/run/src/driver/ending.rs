@@ -3,12 +3,11 @@
 use std::{collections::BTreeMap, path::Path};
 
 use kedge_client::tool::in_file;
-use kedge_files::names::run::LEFTOVERS_FILE;
+use kedge_files::names::run::{CLIENT_FILE, LEFTOVERS_FILE};
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
 use kedge_migration::canary;
 use kedge_plan::{
     commands::CommandLine,
-    files::CLIENT_FILE_NAME,
     routes::Route,
     state::is_finished,
     steps::{Setup, StepName},
@@ -84,7 +83,7 @@ impl Driver<'_> {
             configs += &output.stdout;
         }
         if self.procedure.has_client_file {
-            rewrite_client_file(&self.settings.plan_dir.join(CLIENT_FILE_NAME)).map_err(failed)?;
+            rewrite_client_file(&self.settings.plan_dir.join(CLIENT_FILE)).map_err(failed)?;
         }
         self.delete_bundles()?;
         let leftovers = self.hosts.leftovers(&configs)?;

@@ -4,10 +4,10 @@ use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::read_text;
-use kedge_files::names::run::INVENTORY_FILE;
+use kedge_files::names::run::{INVENTORY_FILE, SECRET_FILE};
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_uuid;
-use kedge_plan::{files::SECRET_FILE_NAME, procedure::Procedure, world::Failure};
+use kedge_plan::{procedure::Procedure, world::Failure};
 
 use super::failed;
 use crate::{
@@ -49,8 +49,8 @@ fn assignments(
     procedure: &Procedure,
     hosts: BTreeMap<BrokerId, Host>,
 ) -> Result<Assignments, ToolError> {
-    let planned_secret = format!("{}/{SECRET_FILE_NAME}", procedure.paths.plan);
-    let secret_path = plan_dir.join(SECRET_FILE_NAME);
+    let planned_secret = format!("{}/{SECRET_FILE}", procedure.paths.plan);
+    let secret_path = plan_dir.join(SECRET_FILE);
     let mut assignments = BTreeMap::new();
     for (node_id, host) in hosts {
         let node = procedure.nodes[&node_id].clone();

@@ -7,12 +7,12 @@
 
 use std::path::{Path, PathBuf};
 
-use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, ORIGINAL_SCRIPT, SELF_CONTAINED_FILE};
-use kedge_plan::{files::SECRET_FILE_NAME, steps::Setup};
+use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, ORIGINAL_SCRIPT, SECRET_FILE, SELF_CONTAINED_FILE};
+use kedge_plan::steps::Setup;
 
 use super::{
     HostError,
-    adopted::processes::{self, ProcessInfo},
+    processes::{self, ProcessInfo},
     references::{self, paths_in, text_of},
     script,
     systemd::Systemd,
@@ -67,7 +67,7 @@ fn candidates(assignment: &Assignment, launch: &Launch) -> Vec<Vec<PathBuf>> {
     let programs: Vec<PathBuf> = home.iter().flat_map(|home| PROGRAM_DIRS.map(|name| home.join(name))).collect();
     let setups = [Setup::Stopped, Setup::Migration, Setup::KedgeKraft, Setup::Apache4];
     let scripts = setups.into_iter().filter_map(|setup| script::path(assignment, setup));
-    let files = [MIGRATION_FILE, KRAFT_FILE, SECRET_FILE_NAME].map(|name| assignment.files_dir().join(name));
+    let files = [MIGRATION_FILE, KRAFT_FILE, SECRET_FILE].map(|name| assignment.files_dir().join(name));
     let copy = (!assignment.node.is_broker()).then(|| PathBuf::from(&assignment.node.broker_file));
     let singles = launch.properties_file.clone().or(copy.filter(|_| assignment.refers_to_broker_file())).into_iter();
     let singles = singles.chain(scripts).chain([assignment.node_dir().join(ORIGINAL_SCRIPT)]).chain(files);

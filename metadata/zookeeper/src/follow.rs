@@ -5,16 +5,16 @@
 //! lost with the connection (ZOOKEEPER-4698), and an older server ends the session that asks for it. In both cases the
 //! changes count as unknown, and the caller reads everything.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 use async_trait::async_trait;
+use parking_lot::Mutex;
 use tokio::sync::{mpsc, oneshot};
 use zookeeper_client::{AddWatchMode, Client, EventType, PersistentWatcher};
 
 use crate::{
     client::Ensemble,
-    model_client::{ModelCluster, ModelConnector},
-    tree_model::TreeModel,
+    model_client::{ModelCluster, ModelConnector, RecursiveWatch},
     zk::ZkConnector,
     znodes,
 };
@@ -141,18 +141,16 @@ async fn listen(client: Client, mut watcher: PersistentWatcher, mut asked: mpsc:
     }
 }
 
-/// The model's tree is a value: what changed is the difference.
 struct ModelChanges {
     cluster: ModelCluster,
-    known: TreeModel,
+    watch: Arc<Mutex<RecursiveWatch>>,
 }
 
 #[async_trait]
 impl Changes for ModelChanges {
     async fn take(&mut self) -> Option<BTreeSet<String>> {
-        let now = self.cluster.is_available().then(|| self.cluster.tree())?;
-        let known = std::mem::replace(&mut self.known, now);
-        Some(self.known.changed_since(&known).filter(|path| is_followed(path)).cloned().collect())
+        let paths = self.cluster.is_available().then(|| std::mem::take(&mut self.watch.lock().changed_paths))?;
+        Some(paths.into_iter().filter(|path| is_followed(path)).collect())
     }
 }
 
@@ -162,6 +160,6 @@ impl Follow for ModelConnector {
         // As real servers: those that take no create in a multi are too old to tell.
         let cluster = self.cluster.clone();
         let can_tell = cluster.creates_in_multi && cluster.is_available();
-        can_tell.then(|| Box::new(ModelChanges { known: cluster.tree(), cluster }) as Box<dyn Changes>)
+        can_tell.then(|| Box::new(ModelChanges { watch: cluster.watch_recursively(), cluster }) as Box<dyn Changes>)
     }
 }

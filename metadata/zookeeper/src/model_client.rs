@@ -1,8 +1,9 @@
-//! [`Zk`] on the pure tree model, for tests and rehearsals: sessions of named processes on one [`ModelCluster`], and faults by name.
+//! Implements [`Zk`] on [`TreeModel`] for tests and rehearsals. Numbered processes have sessions on one [`ModelCluster`], and a
+//! test can inject faults into the requests of each.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, Weak},
 };
 
 use async_trait::async_trait;
@@ -67,6 +68,14 @@ struct Shared {
     /// Session of edits that no process makes.
     outsider: SessionId,
     n_requests: usize,
+    recursive_watches: Vec<Weak<Mutex<RecursiveWatch>>>,
+}
+
+/// A persistent, recursive watch of the root. Like ZooKeeper's, it also reports a znode that was created and deleted again.
+#[derive(Debug)]
+pub(crate) struct RecursiveWatch {
+    known: TreeModel,
+    pub(crate) changed_paths: BTreeSet<String>,
 }
 
 impl ModelCluster {
@@ -75,7 +84,7 @@ impl ModelCluster {
         ModelCluster::with_tree(TreeModel::new(), creates_in_multi)
     }
 
-    /// The same with these znodes.
+    /// An ensemble that starts with these znodes.
     pub fn with_tree(mut tree: TreeModel, creates_in_multi: bool) -> ModelCluster {
         let outsider = tree.open_session();
         let shared = Shared {
@@ -87,16 +96,17 @@ impl ModelCluster {
             edits_after_read: BTreeMap::new(),
             outsider,
             n_requests: 0,
+            recursive_watches: Vec::new(),
         };
         ModelCluster { shared: Arc::new(Mutex::new(shared)), changed: Arc::default(), creates_in_multi }
     }
 
-    /// A process's way to the ensemble.
+    /// The connector through which a process opens its sessions.
     pub fn connector(&self, process: i32) -> ModelConnector {
         ModelConnector { cluster: self.clone(), process }
     }
 
-    /// The tree as it stands.
+    /// A copy of the current znodes.
     pub fn tree(&self) -> TreeModel {
         self.lock().tree.clone()
     }
@@ -106,7 +116,7 @@ impl ModelCluster {
         self.lock().tree.zxid()
     }
 
-    /// What all sessions together have asked of it so far.
+    /// The number of requests that all sessions have made so far.
     pub fn n_requests(&self) -> usize {
         self.lock().n_requests
     }
@@ -161,9 +171,16 @@ impl ModelCluster {
         self.changed.notify_waiters();
     }
 
-    /// What [`Self::set_available`] said last.
+    /// The value that was last passed to [`Self::set_available`].
     pub fn is_available(&self) -> bool {
         self.lock().available
+    }
+
+    pub(crate) fn watch_recursively(&self) -> Arc<Mutex<RecursiveWatch>> {
+        let mut shared = self.lock();
+        let watch = Arc::new(Mutex::new(RecursiveWatch { known: shared.tree.clone(), changed_paths: BTreeSet::new() }));
+        shared.recursive_watches.push(Arc::downgrade(&watch));
+        watch
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
@@ -172,8 +189,14 @@ impl ModelCluster {
 }
 
 impl Shared {
-    /// Watches fire while connected; what fired while away is told on return.
+    /// Called after every change. Events of watches that fired during an outage are delivered when it ends.
     fn tell_watchers(&mut self) {
+        self.recursive_watches.retain(|watch| watch.strong_count() > 0);
+        for watch in self.recursive_watches.iter().filter_map(Weak::upgrade) {
+            let mut watch = watch.lock();
+            let known = std::mem::replace(&mut watch.known, self.tree.clone());
+            watch.changed_paths.extend(self.tree.changed_since(&known).cloned());
+        }
         if !self.available {
             return;
         }
@@ -225,7 +248,7 @@ impl Shared {
     }
 }
 
-/// One process's way to a [`ModelCluster`].
+/// Opens the sessions of one process on a [`ModelCluster`].
 #[derive(Clone, Debug)]
 pub struct ModelConnector {
     pub(crate) cluster: ModelCluster,
@@ -381,5 +404,21 @@ impl Zk for ModelSession {
         shared.sessions.remove(&self.session_id);
         shared.tell_watchers();
         self.cluster.changed.notify_waiters();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{follow::Follow, znodes};
+
+    #[tokio::test]
+    async fn a_znode_that_was_created_and_deleted_again_is_reported_as_changed() {
+        let cluster = ModelCluster::new(true);
+        let mut changes = cluster.connector(1).follow().await.unwrap();
+        cluster.outside_write(&[Op::create(znodes::CONTROLLER, Vec::new())]).unwrap();
+        cluster.outside_write(&[Op::delete(znodes::CONTROLLER, None)]).unwrap();
+        assert_eq!(changes.take().await, Some([znodes::CONTROLLER.to_owned()].into()));
+        assert_eq!(changes.take().await, Some(BTreeSet::new()));
     }
 }

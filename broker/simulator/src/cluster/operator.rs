@@ -63,9 +63,10 @@ pub(super) struct Operator {
     command: Option<(Duration, oneshot::Receiver<NodeReply>)>,
 }
 
-/// A rollback that was abandoned leaves the state `blocked`, in which the commands of `dual` are still accepted.
+/// A start or a rollback that was abandoned leaves the state `blocked`, in which the command is accepted again.
 fn state_without_block(status: &MigrationStatus) -> MigrationState {
     match (&status.state, status.recorded_phase()) {
+        (MigrationState::Blocked(_), Some(MigrationPhase::Prepared)) => MigrationState::Prepared,
         (MigrationState::Blocked(_), Some(MigrationPhase::Dual)) => MigrationState::Dual,
         (state, _) => state.clone(),
     }

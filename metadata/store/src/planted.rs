@@ -6,31 +6,31 @@ use std::cell::Cell;
 /// A bug, by what the code then does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PlantedBug {
-    /// The driver takes a write to the tree that had no answer for done.
+    /// The driver treats a write to ZooKeeper that had no reply as successful.
     DriverTrustsSilence,
-    /// The driver does not resume from a log that says that the migration is finalized.
+    /// The driver does not resume from a metadata log that says that the migration is finalized.
     FinalIsNotResumed,
-    /// The mirror's plan leaves configs out.
+    /// Dual-write leaves configs out of its writes to ZooKeeper.
     PlanLeavesConfigsOut,
-    /// A broker follows a log before the copy has ended.
+    /// A broker follows the metadata log before the copy has ended.
     SwitchDoesNotWait,
     /// A broker boots where it was last, whatever the others say.
     BootTrustsItsFile,
     /// After an unclean stop, a broker registers in ZooKeeper without waiting to be removed from its ISRs.
     RestartGoesUnnoticed,
-    /// A new process takes roles from a log that shows only the previous process's registration.
+    /// A new process takes roles from a metadata log that shows only the previous process's registration.
     LogGivesOldRoles,
-    /// A new process takes the previous process's roles from the log when it changes back to ZooKeeper.
+    /// A new process takes the previous process's roles from the metadata log when it changes back to ZooKeeper.
     RollbackKeepsOldRoles,
     /// A starting broker keeps trying to register with the store that it booted on.
     StartIgnoresSwitch,
-    /// A broker that boots on the log serves no listener until it is registered, so a rollback cannot make it the controller.
+    /// A broker that boots from the metadata log serves no listener until it is registered, so a rollback cannot make it the controller.
     ListenersWaitForRegistration,
-    /// A broker that still follows the log after a rollback refuses the controller's requests, which are then not sent again.
+    /// A broker that still follows the metadata log after a rollback refuses the controller's requests, which are then not sent again.
     EarlyPushIsRefused,
     /// A new active controller pushes to Apache Kafka brokers in the controller epoch of its predecessor.
     PushEpochIsNotRaised,
-    /// A rollback takes an Apache Kafka broker for up to date, although it has not answered every push.
+    /// A rollback treats an Apache Kafka broker as up to date, although it has not answered every push.
     UnansweredPushIsIgnored,
     /// A quorum leader keeps its role without a majority.
     LeaderNeverResigns,
@@ -40,11 +40,11 @@ pub enum PlantedBug {
     TakeTrustsItsPlan,
     /// Each voter that takes the quorum back chooses a generation of its own.
     TakeIsNotJoined,
-    /// A leader takes the end of its log for the high watermark.
+    /// A leader treats the end of its log as the high watermark.
     LeaderAloneCommits,
     /// A leader acknowledges what fewer than `min.insync.replicas` have.
     AcknowledgesBelowMinIsr,
-    /// A leader takes a replica for gone from the ISR before the controller has said so.
+    /// A leader treats a replica as removed from the ISR before the controller has said so.
     LeaderShrinksAlone,
     /// A follower does not say which leader epoch it read last, and keeps what the leader never had (before KIP-101).
     FollowerKeepsItsTail,
@@ -60,7 +60,7 @@ pub enum PlantedBug {
     RepairGivesUp,
     /// A coordinator takes groups over without reading them to the end.
     GroupsAreReadInPart,
-    /// A transaction coordinator takes a partition whose leader it does not see for deleted.
+    /// A transaction coordinator treats a partition whose leader it does not see as deleted.
     UnseenIsDeleted,
     /// A leader answers for a marker that its followers do not have yet.
     MarkerIsNotWaitedFor,

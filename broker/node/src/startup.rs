@@ -95,7 +95,7 @@ pub async fn serve_until(node: Node, stop: impl Future<Output = ()>) -> Ending {
             Ending::Failed
         }
         () = node.storage_lost() => {
-            error!("[KafkaServer id={node_id}] shutting down: all log directories are offline");
+            error!("[KafkaServer id={node_id}] shutting down: all log directories are offline, or one that hangs cannot be taken offline");
             let ending = if node.broker().is_some_and(|it| it.replicas.has_hung_disk()) { Ending::Restart } else { Ending::Failed };
             // A controlled shutdown still moves the partition leaderships at once, if it completes in time.
             if timeout(FAILURE_GRACE, node.shut_down()).await.is_err() {

@@ -20,7 +20,7 @@ use kedge_protocol::{
         LeaderAndIsrRequest, LeaderAndIsrResponse, StopReplicaRequest, StopReplicaResponse, UpdateMetadataRequest,
     },
 };
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tracing::{debug, error, info, warn};
 
 use super::{
@@ -39,8 +39,10 @@ const REJECTION_PAUSE: Duration = Duration::from_secs(2);
 const QUORUM_RESPONSE_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 /// A replica with these errors has another topic, or a higher leader epoch, than the quorum.
 const DIVERGED: [ErrorCode; 2] = [ErrorCode::INCONSISTENT_TOPIC_ID, ErrorCode::STALE_CONTROLLER_EPOCH];
-/// Failed attempts between two warnings about the same broker.
-const FAILURES_PER_WARNING: u32 = 100;
+/// A broker that stops, the controller's own included, closes its listeners a moment before its registration ends.
+const FIRST_WARNING_DELAY: Duration = Duration::from_secs(1);
+/// The time between two warnings about the same broker.
+const WARNING_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct Worker {
     pub(super) broker_id: BrokerId,
@@ -181,7 +183,7 @@ impl Worker {
 
     /// Sends a request until it is answered. None if it cannot be written at all.
     async fn exchange<R: Push>(&self, connection: &mut Option<NodeConnection>, request: &R) -> Option<R::Response> {
-        let mut failures = 0;
+        let mut next_warning = Instant::now() + FIRST_WARNING_DELAY;
         loop {
             match self.attempt(connection, request).await {
                 Ok(response) => return Some(response),
@@ -195,14 +197,14 @@ impl Worker {
                 Err(problem) => {
                     *connection = None;
                     self.mailbox.failed(format!("{}: {problem}", self.address));
-                    if failures % FAILURES_PER_WARNING == 0 {
+                    if Instant::now() >= next_warning {
+                        next_warning = Instant::now() + WARNING_INTERVAL;
                         let (broker_id, address) = (self.broker_id, &self.address);
                         warn!(
                             broker_id, address, api = R::NAME, %problem,
                             "[Controller] metadata push failed, trying again"
                         );
                     }
-                    failures += 1;
                     sleep(RETRY_PAUSE).await;
                 }
             }

@@ -11,7 +11,7 @@ mod empty;
 mod failover;
 mod handover;
 mod large;
-mod large_move;
+mod large_migration;
 mod latency;
 mod log_ins;
 mod many_topics;
@@ -45,7 +45,7 @@ const MAIN: &[Case] = &[
     connections::CASE,
     reassign::CASE,
     migration::CASE,
-    large_move::CASE,
+    large_migration::CASE,
 ];
 
 const WIDE: &[Case] = &[wide::PLAIN, wide::SECURED];

@@ -12,7 +12,7 @@ use kedge_harness::{
 
 use super::{
     Case, Measure, Subject,
-    large_move::{RECORDS_PER_SECOND, prepare, wait_for_end_of},
+    large_migration::{RECORDS_PER_SECOND, prepare, wait_for_end_of},
 };
 use crate::nodes::wait_for_controller;
 

@@ -188,7 +188,7 @@ fn a_controller_and_a_broker_die_at_every_step() {
 }
 
 #[test]
-fn the_move_survives_every_death_on_the_way() {
+fn the_migration_survives_a_crash_at_every_point() {
     let (site, extra) = site_and_properties();
     let matrix = Matrix::begin(&site, MigrationCluster::prepare_without_migration_settings(&site, SHAPE, &extra));
     matrix.supervisor.send_migration_settings();

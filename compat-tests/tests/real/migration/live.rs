@@ -27,7 +27,7 @@ fn forward_back_forward_and_finalize_on_zookeeper_3_4() {
 }
 
 #[test]
-fn nodes_that_have_moved_start_without_zookeeper() {
+fn migrated_nodes_start_without_zookeeper() {
     let site = TestSite::new("zookeeper_down").unwrap();
     let mut subject = MigrationCluster::prepare(&site, SHAPE, &short_sessions());
     let bootstrap = subject.cluster.bootstrap();

@@ -6,7 +6,7 @@ mod dashboard;
 mod flips;
 #[cfg(feature = "long")]
 mod ladder;
-mod large_move;
+mod large_migration;
 mod legacy;
 mod legacy_tools;
 mod live;
@@ -15,7 +15,7 @@ mod long_apache_in_dual;
 #[cfg(feature = "long")]
 mod long_deleted_topics;
 #[cfg(feature = "long")]
-mod long_large_move;
+mod long_large_migration;
 #[cfg(feature = "long")]
 mod long_offline;
 #[cfg(feature = "long")]

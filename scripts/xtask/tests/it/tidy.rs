@@ -19,7 +19,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     ("kedge-raft", "metadata/raft", &["kedge-metadata-store"]),
     ("kedge-tree-reader", "metadata/tree-reader", &[]),
     ("kedge-migration", "migration", &["kedge-metadata-store"]),
-    ("kedge-simulator", "migration/simulator", &["kedge-migration", "kedge-raft"]),
+    ("kedge-model-check", "migration/model-check", &["kedge-migration", "kedge-zookeeper"]),
     ("kedge-server", "broker/server", &["kedge-raft", "kedge-migration", "kedge-controller"]),
     ("kedge-api", "broker/api", &["kedge-log"]),
     ("kedge-real-parts", "compat-tests/real-parts", &[]),
@@ -268,9 +268,9 @@ fn compat_tests_see_the_protocol_alone_and_real_parts_serve_only_tests() {
         "arrow: xtask has a dependency on kedge-protocol",
     );
     check_appended(
-        "migration/simulator/Cargo.toml",
+        "migration/model-check/Cargo.toml",
         "kedge-server.workspace = true\n",
-        "arrow: kedge-simulator has a dependency on kedge-server",
+        "arrow: kedge-model-check has a dependency on kedge-server",
     );
 }
 

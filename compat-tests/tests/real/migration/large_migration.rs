@@ -1,4 +1,4 @@
-//! A large cluster migrates under load, rolls back and migrates again, with ZooKeeper's default limits. `long_large_move.rs` has a larger
+//! A large cluster migrates under load, rolls back and migrates again, with ZooKeeper's default limits. `long_large_migration.rs` has a larger
 //! cluster, and a stricter time limit because it does not share the machine with other tests.
 
 use std::time::{Duration, Instant};
@@ -19,7 +19,7 @@ const TIMEOUT: Duration = Duration::from_secs(240);
 
 #[test]
 fn fifteen_hundred_topics_are_never_without_a_controller_for_long() {
-    assert_never_long_without_a_controller("large_move", 1_500, Duration::from_secs(15));
+    assert_never_long_without_a_controller("large_migration", 1_500, Duration::from_secs(15));
 }
 
 /// Migrates, rolls back and migrates again with `n_topics` topics of three partitions. Fails if there is no controller for longer than

@@ -137,7 +137,7 @@ fn rollback_from_every_state_before_final() {
 }
 
 #[test]
-fn a_foreign_migration_znode_blocks_and_the_tree_stays_untouched() {
+fn a_foreign_migration_znode_blocks_and_zookeeper_stays_untouched() {
     let mut fixture = Fixture::new();
     fixture.findings.migration = MigrationZnode::Content { progress: FOREIGN_PROGRESS, zk_version: 4 };
     let before = fixture.zookeeper.clone();
@@ -262,7 +262,7 @@ fn finalize_lists_what_is_missing() {
 }
 
 #[test]
-fn with_zookeeper_down_a_new_leader_rules_and_the_rollback_is_refused() {
+fn with_zookeeper_down_a_new_leader_takes_over_and_the_rollback_is_refused() {
     let mut fixture = Fixture::dual();
     fixture.zookeeper_is_down = true;
     fixture.fail_over();

@@ -1,4 +1,4 @@
-//! What a node takes from the machine that it runs on. The data-path simulator replaces it to start real brokers and controllers.
+//! What a node takes from the machine that it runs on. The simulator replaces it to start real brokers and controllers.
 
 use std::{net::IpAddr, sync::Arc};
 

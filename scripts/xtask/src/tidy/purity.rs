@@ -10,6 +10,7 @@ use super::{Finding, Tree};
 
 /// Files (or folders of that name) of mixed crates that the design wants pure, whatever their header says.
 const PURE_FILES: &[&str] = &[
+    "broker/files/src/names",
     "metadata/zookeeper/src/znodes",
     "metadata/zookeeper/src/plan",
     "migration/src/state",
@@ -84,6 +85,9 @@ const BANNED: &[(&str, &str)] = &[
     ("kedge_tree_reader", OUTSIDE),
     ("kedge_migration::runtime", OUTSIDE),
 ];
+
+/// A pure module of a banned crate. It is in `PURE_FILES`, so it is checked too.
+const FILE_NAMES: &str = "kedge_files::names";
 
 /// Words that need no path to be wrong.
 const BANNED_WORDS: &[(&str, &str)] = &[("HashMap", ORDER), ("HashSet", ORDER), ("RandomState", ORDER)];
@@ -195,7 +199,9 @@ fn check_file(path: &Path, file: &Source) -> Vec<Finding> {
         }
         let below =
             |banned: &str| whole.strip_prefix(banned).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"));
-        let Some((banned, what)) = BANNED.iter().find(|(banned, _)| below(banned)) else { continue };
+        let Some((banned, what)) = BANNED.iter().find(|(banned, _)| below(banned) && !below(FILE_NAMES)) else {
+            continue;
+        };
         // A lone word such as `time` is a variable far more often than a crate. This comes last, because it searches the whole file.
         if named.segments.len() > 1 || named.glob || imported_alone(file, &whole, named.line) {
             find(named.line, banned, what);

@@ -45,6 +45,7 @@
 //! | Bytes of a segment: wrong, unreadable, or in a missing file | [`Damage`] | Reads stop there until the repair. |
 //! | The end of the log, or the age of the whole disk | `Completeness` | The replica does not lead without a comparison of logs. |
 //! | Content with which the log cannot be opened | `is_damage`, `manager/damaged.rs` | The replica is offline, and its files stay as they are. |
+//! | A `partition.metadata` that parses, but has a different topic ID | `InconsistentTopicId`, `replica/roles.rs` | The log is renamed to `-stray`, and the replica starts empty. If `may_start_empty` forbids that, it is offline. |
 //! | Another file that was removed while in use | `is_missing_file` | The replica is offline. |
 //! | A failed write or sync, or any other I/O error | `is_storage` | The log directory is offline. |
 //!
@@ -79,7 +80,10 @@
 //!    change. A lost segment is the example: it is filled with zeros, and is ordinary damage from then on. If the file
 //!    can be computed from the batches, correct it in `PartitionLog::correct`. Do not return it as `LogError::Storage`,
 //!    which takes the whole log directory offline.
-//! 5. Add it to the simulator's `any_file.rs`, and its symptom to `docs/troubleshooting.md`.
+//! 5. Let the random tests inject it. A fault of a whole file goes into `harm` in
+//!    `compat-tests/real-parts/src/file_faults.rs`, which the simulator and the chaos runs share. For the bytes of a
+//!    segment, see `compat-tests/harness/src/chaos/README.md#add-a-kind-of-fault`.
+//! 6. Add its symptom to `docs/troubleshooting.md`, and update `docs/durability.md#limits-of-the-scrub`.
 //!
 //! # The marker
 //!

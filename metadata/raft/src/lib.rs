@@ -123,5 +123,5 @@ pub use wal::WriteThread;
 #[cfg(test)]
 mod storage_suite;
 
-/// Milliseconds since the Unix epoch, from wherever the composition root takes time.
+/// Milliseconds since the Unix epoch, from the node's clock.
 pub type Clock = std::sync::Arc<dyn Fn() -> i64 + Send + Sync>;

@@ -32,7 +32,7 @@
 //! # Adding a step
 //!
 //! Paths are relative to `migration/plan/src`. The compiler finds the exhaustive matches, but not those marked with an
-//! asterisk, whose default is to do nothing.
+//! asterisk, which have a default.
 //!
 //! 1. **Declare** it in `steps.rs`: a [`StepName`] with its `title`, and its place in `Steps::live`, `handover` or
 //!    `offline`\*. Decide on its `approval`\*, `is_irreversible`\*, `is_check`\* and `phases`\*. The name is stored in
@@ -47,12 +47,18 @@
 //!    that is no `kedge` command is a `Task` (`protocol.rs` and `tasks.rs` there). `driver/evidence.rs`\* has what the
 //!    operator sees before an approval.
 //! 4. **Render** it. The runbook is generated from the same steps and operations. It needs the step's introduction in
-//!    `runbook/prose.rs`, its test phase in `runbook.rs`, and the text of a new operation in `runbook/operation.rs`.
-//!    Also describe the step in `docs/run.md`, and generate `docs/cli.md` again.
+//!    `runbook/prose.rs` (`introduce_forward` and `introduce_back`\*), its mark `run=` in `phase` in `runbook.rs`, and
+//!    the text of a new operation in `runbook/operation.rs`. Also describe the step in `docs/run.md`.
 //! 5. **Test** it. Give its operations their preconditions and effects in `Simulation::apply`\*
-//!    (`tests/it/simulation.rs`). The tests in `tests/it/runs.rs` then kill a run before and after each change, and
-//!    continue in both directions. `runbook/tests.rs` checks that the runbook does what the engine does, and
-//!    `compat-tests/tests/real/migration/plan` runs both on real clusters.
+//!    (`../tests/it/simulation.rs`). The tests in `../tests/it/runs.rs` then kill a run before and after each change,
+//!    and continue in both directions. `runbook/tests.rs` checks that the runbook does what the engine does, and
+//!    `compat-tests/tests/real/migration/plan` runs both on real clusters. The runbook's snapshots change too. The
+//!    harness does not compile until `compat-tests/harness/src/chaos/schedule/model.rs` handles a new operation.
+//! 6. **Promise** its name, and generate `docs/cli.md` again (`docs/changes.md#a-command-or-a-flag`).
+//!
+//! On a live route, `carry_out` starts the run's canary before every step but those that it names, and the canary
+//! creates its topic. A step cannot rely on that topic, because `--no-canary` turns the canary off, and a canary that
+//! cannot write only causes a warning at its start.
 //!
 //! The step must guarantee the following:
 //!
@@ -62,7 +68,8 @@
 //! - Its operations for [`Direction::Back`] work from any point at which it can be interrupted. If there are none that
 //!   restore the cluster, it is irreversible and needs an approval.
 //! - It stops a node only through a `Restart`, and keeps nothing in memory or on the machine of the run that a later
-//!   step needs.
+//!   step needs. If `--back` has to restore a value that the step overwrites, the step stores it first, such as in a
+//!   new [`Fact`] of the journal. When the step is repeated, it must keep the value that it stored the first time.
 //! - It fails with [`Failure::NotYet`] only if waiting can help, because the engine then repeats the operation.
 
 mod restart;

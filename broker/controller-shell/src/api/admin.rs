@@ -1,4 +1,4 @@
-//! The refusals of every forwarded request. What they ask for is decided in `controller_api`.
+//! [`Refusable`], the error response to a forwarded request. Some requests implement it here, and the others beside their handlers.
 
 use kedge_protocol::{
     ErrorCode, Request,

@@ -1,6 +1,6 @@
 //! The metadata log for observers: Fetch (1), FetchSnapshot (59) and DescribeQuorum (55) on a controller listener.
 //!
-//! [`Quorum`] is what the handlers need of the log; `startup` puts the Raft node behind it.
+//! [`Quorum`] is what the handlers need of the log; `RaftQuorum` in `kedge-node` puts the Raft node behind it.
 
 use std::{fmt::Debug, sync::Arc, time::Duration};
 

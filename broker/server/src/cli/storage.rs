@@ -366,7 +366,7 @@ mod tests {
         let directory_id =
             MetaProperties::read(&OsFileSystem, &root.join("d1")).unwrap().unwrap().directory_id.unwrap();
         let found = format!(
-            "DirectoryState log directories:\n  ROOT/d1\n  ROOT/d2\n\nFound metadata: {{cluster.id={CLUSTER_ID}, \
+            "Found log directories:\n  ROOT/d1\n  ROOT/d2\n\nFound metadata: {{cluster.id={CLUSTER_ID}, \
              directory.id={directory_id}, node.id=1, version=1}}\n\n"
         );
         assert_eq!(outcome(root, |out| info(&config, out)), (found, Ok(())));

@@ -153,6 +153,11 @@ impl OpenLog {
     fn synced_or_committed_end(&self) -> i64 {
         self.recovery_point.max(self.high_watermark)
     }
+
+    /// An offset that the log has reached. A recovery point of `i64::MAX` only says to trust every sealed segment.
+    fn known_end(&self) -> i64 {
+        if self.recovery_point == i64::MAX { self.high_watermark } else { self.synced_or_committed_end() }
+    }
 }
 
 /// What opening a log found and did.
@@ -258,16 +263,16 @@ impl Loader {
         let (topic_id, epochs_known) = self.read_metadata()?;
         let scan_from = self.open_segments(&names)?;
         let log_end_offset = self.recover_or_trust(scan_from)?;
+        let known_end = self.open.known_end();
         self.has_lost_end |= (self.segments.is_empty() && !self.open.is_new)
-            || log_end_offset < self.open.synced_or_committed_end().max(self.open.log_start_offset);
+            || log_end_offset < known_end.max(self.open.log_start_offset);
         if self.has_lost_end && !self.has_loss_marker && self.open.is_replica {
             self.create_loss_marker()?;
         }
-        if log_end_offset < self.open.synced_or_committed_end() {
+        if log_end_offset < known_end {
             tracing::warn!(
-                "the log of {} ends at offset {log_end_offset}, but it had the records up to {}",
-                self.open.topic_partition,
-                self.open.synced_or_committed_end()
+                "the log of {} ends at offset {log_end_offset}, but it had the records up to {known_end}",
+                self.open.topic_partition
             );
         }
         let (log_start_offset, log_end_offset) = self.settle_start(log_end_offset)?;

@@ -138,3 +138,12 @@ fn a_removed_replica_is_not_deleted_because_its_marker_is_damaged() {
     manager.deletion_pass().unwrap();
     assert_eq!((manager.removed_logs().len(), directory.exists()), (0, true));
 }
+
+#[test]
+fn a_removed_replica_has_lost_nothing_after_a_restart() {
+    let bench = Bench::new();
+    let manager = filled(&bench, bench.open(&["a"]).0);
+    manager.remove_and_keep(&orders(0)).unwrap();
+    let log = restart(&bench, manager, || ()).removed_logs().remove(0);
+    assert_eq!((log.log_end_offset(), log.directory().join("kedge-lost-records.deleted").exists()), (20, false));
+}

@@ -182,6 +182,13 @@ impl Driver {
         if self.facts().holding.is_some() || !self.missing().is_empty() {
             return self.go(DriverState::Joining);
         }
+        // Only excluded brokers get here with a stale registration. The copy would be refused, and each claim costs a failover.
+        if let Some(problem) = tree.as_ref().and_then(|tree| self.restarted_isrs(tree)) {
+            self.go(DriverState::Joining);
+            let partitions = counted(problem.count, "partitions");
+            return self
+                .wait(format!("no in-sync replica of {partitions} has registered with the quorum since its restart"));
+        }
         self.commit_and_go(DriverState::Starting, None, |facts| facts.phase = MigrationPhase::Copying);
         // A record that cannot be encoded is not reported here, because the copy meets it again.
         let ahead = tree.and_then(|tree| reconcile::copy_ahead(self.latest(), &tree).ok()).unwrap_or_default();
@@ -223,8 +230,8 @@ impl Driver {
         }
     }
 
-    /// Partitions that would be left with one in-sync replica when the sessions of earlier processes expire. Waiting does not help,
-    /// because the quorum registers no broker between the claim and the copy. A restart of fewer replicas is an ordinary failover.
+    /// Partitions that would be left with one in-sync replica when the sessions of earlier processes expire. After the claim, waiting
+    /// does not help, because the quorum registers no broker until the copy. A restart of fewer replicas is an ordinary failover.
     fn restarted_isrs(&self, tree: &Image) -> Option<Problem> {
         let is_stale = |id: &BrokerId| self.fleet.brokers.get(id).is_some_and(|broker| broker.has_stale_registration);
         // Metadata changes are paused, so the usual case must not scan the partitions.

@@ -58,6 +58,20 @@ fn the_claim_is_given_back_if_a_whole_isr_restarted_while_it_was_delayed() {
 }
 
 #[test]
+fn nothing_is_claimed_while_a_whole_isr_of_excluded_brokers_has_only_its_former_registrations() {
+    let mut fixture = Fixture::elected();
+    let (ready, controller_epoch) = (fixture.driver.fleet.clone(), fixture.zk_controller_epoch);
+    fixture.tell(Event::Fleet(with_restarted(&ready, &[1, 2, 3])));
+    fixture.command(Command::Start { without_brokers: [1, 2, 3].into() });
+    fixture.work_until(DriverState::Staging);
+    fixture.work();
+    assert_eq!((fixture.driver.state(), fixture.zk_controller_epoch), (DriverState::Joining, controller_epoch));
+    fixture.now = fixture.driver.wake_at().expect("it looks again");
+    fixture.run_after(Event::Fleet(ready));
+    assert_eq!(fixture.driver.state(), DriverState::Dual);
+}
+
+#[test]
 fn one_broker_that_restarts_during_the_claim_does_not_stop_the_copy() {
     let mut fixture = claiming();
     fixture.run_after(Event::Fleet(with_restarted(&fixture.driver.fleet, &[2])));

@@ -2,7 +2,7 @@
 //! decisions and the replay of ISR changes are the real ones. A leader that serves must have every committed record.
 //!
 //! The leader can also stop, after which a former member of the ISR stands for election. With `min.insync.replicas=1`, a leader
-//! also commits records alone, and is killed instead of losing any.
+//! also commits records alone, and is killed while it is alone instead of losing any.
 
 use std::collections::BTreeSet;
 
@@ -135,7 +135,7 @@ impl State {
                 next.push(self.with(|it| it.elections += 1).elect(member));
             }
         }
-        if self.replicas.may_commit_alone && !self.replicas.has_lost {
+        if self.replicas.may_commit_alone && isr.len() == 1 && !self.replicas.has_lost {
             next.push(self.with(|it| it.has_lost = true).elect(leader));
         }
         for victim in REPLICAS.into_iter().filter(|_| !self.replicas.has_lost && !self.replicas.may_commit_alone) {

@@ -138,7 +138,7 @@ names! { IN_METADATA_LOG:
         "That `recover` or `reset-controller` has not completed, and a backup of the former log. The voter does not start while it exists.",
         "The backup cannot be used.";
     FORMER_LOG_BACKUP = "kedge-former-log.backup" in "{}",
-        "That backup, once the command has completed.",
+        "That backup, once the command has completed. It contains credentials.",
         "The backup cannot be used.";
     REPLACED_DIR_PREFIX = "kedge-replaced-" in "{}TIME/",
         "The files that `recover` or `reset-controller` has replaced. Kedge does not use or delete them.",

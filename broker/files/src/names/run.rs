@@ -6,10 +6,11 @@ names! { IN_PLAN:
     PLAN_FILE = "plan.json" in "{}", "The [plan](planning.md#write-the-plan), as `kedge migrate run` reads it.";
     INVENTORY_FILE = "inventory.properties" in "{}", "The [inventory](run.md#check-the-inventory) of the hosts.";
     RUNBOOK_FILE = "runbook.md" in "{}", "The plan's steps, for an operator who takes them by hand.";
-    CONTROLLER_FILE_PREFIX = "controller-" in "{}ID.properties", "The properties file of a separate controller.";
+    CONTROLLER_FILE_PREFIX = "controller-" in "{}ID.properties",
+        "The properties file of a separate controller. The runbook converts it to `controller-ID-kraft.properties`.";
     ADDITIONS_FILE_SUFFIX = "-additions.properties" in "broker-ID{}", "The settings to add to a broker's properties file.";
     CLIENT_FILE = "controller-client.properties" in "{}", "The file for `--controller-config`.";
-    SECRET_FILE = "controller-secret.properties" in "{}", "The credentials that the plan has generated for the controller listener.";
+    SECRET_FILE = "controller-secret.properties" in "{}", "The credentials that the plan has generated for the controller listener. A run copies the file to `files/` on the hosts.";
     RUN_LOG_FILE = "run.log" in "{}", "The output of every run.";
     RUN_REPORT = "run-report" in "{}.html`, `{}.json",
         "The [report of all runs](run.md#progress-and-reports). With `--sign`, each report has a `.sig` file.";

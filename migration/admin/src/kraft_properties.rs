@@ -1,6 +1,6 @@
 //! Converts a node's properties file for KRaft mode, under Kedge or Apache Kafka 4. `kedge_config::kraft` decides what it contains.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use kedge_client::tool::{ToolError, in_file, jvm_options, read_properties};
 use kedge_config::{
@@ -41,7 +41,7 @@ pub fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, Too
     let mut properties = read_properties(from)?;
     properties.settle_directories(DirectoryState::under).map_err(in_file(from))?;
     let file = NodeFile::read(&properties).map_err(in_file(from))?;
-    let stored_id = stored_node_id(&file, &cluster.cluster_id).map_err(in_file(from))?;
+    let stored_id = stored_node_id(&file.log_dirs, &cluster.cluster_id).map_err(in_file(from))?;
     let is_node_file = file.is_kraft || properties.get("zookeeper.connect").is_some();
     let (node_id, id_warning) = choose_node_id(stored_id, file.node_id, is_node_file).map_err(in_file(from))?;
     let is_apache_kafka = cluster.brokers.get(&node_id).is_some_and(|broker| broker.is_apache_kafka);
@@ -92,8 +92,8 @@ fn write_new_file(path: &Path, text: &str) -> Result<(), ToolError> {
 }
 
 /// The node's ID according to its log directories, which must belong to this cluster. A generated ID is stored nowhere else.
-pub fn stored_node_id(file: &NodeFile, cluster_id: &str) -> Result<Option<i32>, ToolError> {
-    for dir in &file.log_dirs {
+pub fn stored_node_id(log_dirs: &[PathBuf], cluster_id: &str) -> Result<Option<i32>, ToolError> {
+    for dir in log_dirs {
         let Some(stored) = MetaProperties::read(&OsFileSystem, dir).map_err(ToolError::new)? else { continue };
         if let Some(other) = stored.cluster_id.filter(|stored_id| stored_id != cluster_id) {
             return Err(ToolError(format!("{} belongs to cluster {other}, not {cluster_id}", dir.display())));

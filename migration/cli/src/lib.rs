@@ -1,4 +1,4 @@
-//! The commands that Kedge has in addition to Apache Kafka's tools: [`migrate`], [`handover`], [`explain`] and [`balance`].
+//! The commands that Kedge has in addition to Apache Kafka's tools: [`migrate`], [`rolling`], [`handover`], [`explain`] and [`balance`].
 //!
 //! A command asks the nodes and prints the answer. The decisions are made elsewhere: by the active controller (`kedge_migration`), or in
 //! `kedge_plan`, `kedge_run`, `kedge_offline` and `kedge_rehearsal`.
@@ -13,3 +13,4 @@ pub mod handover;
 mod interrupt;
 pub mod migrate;
 mod output;
+pub mod rolling;

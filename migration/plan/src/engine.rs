@@ -1,4 +1,4 @@
-//! The loop of `kedge migrate run`: observe, choose the next step, and carry it out. Pure.
+//! The loop of `kedge migrate run` and `kedge rolling`: observe, choose the next step, and carry it out. Pure.
 //!
 //! # Why a run can be killed and repeated
 //!
@@ -82,7 +82,6 @@ use crate::{
     next::{Next, Observation},
     operations::{self, Operation},
     procedure::Procedure,
-    routes::Route,
     state::{Direction, Entry, Fact, Progress, is_finished, recorded_progress},
     steps::{Phase, Setup, Step, StepName},
     world::{Event, Failure, World},
@@ -163,7 +162,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         let mut observed = Observation { procedure, nodes, journal: self.world.journal()?, cluster: None };
         let has_quorum = observed.has_quorum();
         observed.cluster = match observed.interrupted_step() {
-            _ if procedure.route == Route::Offline || is_finished(&observed.journal) => None,
+            _ if procedure.is_offline() || is_finished(&observed.journal) => None,
             // The cluster may need the node that is down.
             Some(_) => match self.world.cluster(has_quorum) {
                 Err(Failure::NotYet(_)) => None,
@@ -241,12 +240,12 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     }
 
     fn carry_out(&mut self, observed: &Observation<'_>, step: &Step, next: Next<'_>) -> Result<(), Failure> {
-        if self.options.direction == Direction::Back {
+        if self.options.direction == Direction::Back && self.procedure.rolling.is_none() {
             self.record_finalization(observed)?;
         }
         // The canary creates a topic. A rehearsal must change nothing, and the last step deletes that topic.
-        let has_canary = self.procedure.route != Route::Offline
-            && !matches!(step.name, StepName::Rehearse | StepName::RemoveLeftovers);
+        let has_canary =
+            !self.procedure.is_offline() && !matches!(step.name, StepName::Rehearse | StepName::RemoveLeftovers);
         if has_canary {
             self.check_canary(step)?;
         }
@@ -316,7 +315,7 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         }
         if was_done {
             return Err(Failure::Failed(format!(
-                "The result of the step {} has been changed outside this run. See kedge migrate status. The next run repeats the step.",
+                "The result of the step {} has been changed outside this run. See kedge status. The next run repeats the step.",
                 step.name
             )));
         }

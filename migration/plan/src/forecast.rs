@@ -59,7 +59,11 @@ pub fn forecast(observed: &Observation<'_>, direction: Direction, until: Option<
 fn complete(state: &mut Observation<'_>, step: &Step, direction: Direction) {
     state.journal.push(Entry { at_ms: 0, step: step.name, direction, fact: Fact::Completed });
     if let Some(((before, after), cluster)) = step.name.phases().zip(state.cluster.as_mut()) {
-        cluster.phase = if direction == Direction::Forward { after.max(cluster.phase) } else { before };
+        cluster.phase = match direction {
+            Direction::Forward if after > before => after.max(cluster.phase),
+            Direction::Forward => after,
+            Direction::Back => before,
+        };
     }
 }
 

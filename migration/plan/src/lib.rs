@@ -9,7 +9,7 @@
 //! [`operations`] lists what each step does, and [`commands`] has the command lines, for both the runbook and a run.
 //! [`state`] is what a run observes, and [`next`] chooses the next step from that. [`engine`] carries the steps out
 //! against a [`world::World`], which is either the driver in `kedge_run` or a simulation. [`forecast`] is its preview,
-//! and [`run_report`] its record.
+//! and [`run_report`] its record. [`rolling`] has the steps of `kedge rolling`, which the same engine carries out.
 //!
 //! The top of [`engine`] explains why a run that is killed and repeated is safe, and **how to add a step** to
 //! `kedge migrate run`. `engine/restart.rs` has the argument for a restart, and `docs/decisions/running-a-plan.md`
@@ -29,6 +29,7 @@ pub mod next;
 pub mod operations;
 pub mod procedure;
 pub mod refusals;
+pub mod rolling;
 pub mod routes;
 pub mod run_report;
 pub mod runbook;

@@ -64,6 +64,7 @@ impl<'a> Observation<'a> {
         let Some(((before, after), cluster)) = step.name.phases().zip(self.cluster) else { return recorded };
         // The operator may have run commands by hand, so the cluster has the last word.
         match cluster.phase {
+            phase if after < before && phase == before => recorded.min(Progress::Begun),
             phase if phase >= after => recorded.max(Progress::Begun),
             phase if phase > before => Progress::Begun,
             _ if step.name.is_irreversible() => Progress::NotBegun,
@@ -73,6 +74,9 @@ impl<'a> Observation<'a> {
 
     /// Whether the controllers have been started, and have not been stopped again.
     pub fn has_quorum(&self) -> bool {
+        if self.procedure.rolling.is_some() {
+            return self.procedure.voters().next().is_some();
+        }
         self.procedure.steps.iter().any(|step| match step.name {
             StepName::Prepare | StepName::StartKraft => self.progress(step) == Progress::Complete,
             StepName::StartControllers => step.nodes.iter().all(|id| self.nodes[id].setup() > Setup::Original),
@@ -115,9 +119,11 @@ impl<'a> Observation<'a> {
         let Some(restart) = step.restart else { return 0 };
         let pending = self.pending(step, restart, direction).len();
         match (restart.pace, direction) {
-            (Pace::One | Pace::Together, _) => pending.min(1),
-            (Pace::Remaining, Direction::Forward) => pending.min(step.nodes.len() - 1),
-            (Pace::Remaining, Direction::Back) => pending.saturating_sub(1),
+            (Pace::One | Pace::Last | Pace::Together, _) => pending.min(1),
+            (Pace::Remaining, Direction::Forward) | (Pace::AllButOne, Direction::Back) => {
+                pending.min(step.nodes.len() - 1)
+            }
+            (Pace::Remaining, Direction::Back) | (Pace::AllButOne, Direction::Forward) => pending.saturating_sub(1),
             (Pace::Rolling, _) => pending,
         }
     }
@@ -137,13 +143,16 @@ impl<'a> Observation<'a> {
         };
         let Some(step) = step else { return Next::End };
         let is_taken_back = self.cluster.is_some_and(|cluster| cluster.phase == Phase::Final);
+        let is_handing_over = step.name.in_handover(direction) == (StepName::OtherVoters, Direction::Forward);
         match (step.restart, direction) {
             // The voters have taken the quorum back during this restart. The node rejoins them, and the handover is repeated.
-            (Some(restart), Direction::Forward)
-                if step.name == StepName::OtherVoters && is_taken_back && self.interrupted_step().is_some() =>
-            {
+            (Some(restart), _) if is_handing_over && is_taken_back && self.interrupted_step().is_some() => {
                 let nodes = self.nodes.iter().filter(|(_, node)| node.is_restarting).map(|(id, _)| *id).collect();
-                Next::Restart { step, setup: restart.back_to, nodes }
+                Next::Restart {
+                    step,
+                    setup: if direction == Direction::Forward { restart.back_to } else { restart.to },
+                    nodes,
+                }
             }
             (_, Direction::Back) if step.name == StepName::CleanUp => self.next_back_in_clean_up(step),
             (_, Direction::Back) if step.name.is_irreversible() => Next::Irreversible(step),
@@ -195,6 +204,8 @@ impl<'a> Observation<'a> {
         let needs_more = match (restart.pace, direction) {
             (Pace::One, Direction::Forward) => arrived == 0,
             (Pace::Remaining, Direction::Back) => arrived > 1,
+            (Pace::AllButOne, Direction::Forward) => arrived + 1 < step.nodes.len(),
+            (Pace::Last, Direction::Back) => arrived == step.nodes.len(),
             _ => true,
         };
         let is_pending = |id: &BrokerId| {
@@ -202,7 +213,7 @@ impl<'a> Observation<'a> {
             // A node that has gone back is the concern of whichever step takes it forward again.
             let is_unfinished = node.is_unfinished_in(step.name) && (node.is_restarting || has_arrived(id));
             let needs_to_rejoin =
-                (step.name, direction) == (StepName::FirstVoter, Direction::Back) && self.is_released(*id);
+                step.name.in_handover(direction) == (StepName::FirstVoter, Direction::Back) && self.is_released(*id);
             is_unfinished || needs_to_rejoin || (needs_more && has_arrived(id) == (direction == Direction::Back))
         };
         step.nodes.iter().copied().filter(is_pending).collect()
@@ -214,9 +225,11 @@ impl<'a> Observation<'a> {
 
     /// Orders the nodes of a rolling restart, the first one lowest. A node that is down comes first, because no other
     /// may be safe to stop until it is back. The released voter is next, because the quorum already does without it.
-    /// The active controller is last, so that the role moves only once.
-    fn restart_rank(&self, id: BrokerId) -> (bool, bool, bool) {
-        (self.nodes[&id].process != Process::None, !self.is_released(id), self.is_active_controller(id))
+    /// The active controller is last, so that the role moves only once. In a rolling operation, the voters come before
+    /// the other brokers, which then find controllers that understand whatever is new.
+    fn restart_rank(&self, id: BrokerId) -> (bool, bool, bool, bool) {
+        let follows_voters = self.procedure.rolling.is_some() && self.procedure.nodes[&id].voter_address.is_none();
+        (self.nodes[&id].process != Process::None, !self.is_released(id), follows_voters, self.is_active_controller(id))
     }
 
     /// The next node, followed by the others of its rack.

@@ -59,6 +59,8 @@ pub enum HostOperation {
     BackUp,
     PreviewFeatures,
     UpgradeFeatures,
+    /// In a rolling operation: records what the node runs, and writes the files of both its setups.
+    Stage,
 }
 
 /// The operations of a step that restarts no node.
@@ -76,7 +78,10 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
     let hosts = |operations: &[H]| -> Vec<Operation> {
         step.nodes.iter().flat_map(|id| operations.iter().map(|operation| Operation::Host(*id, *operation))).collect()
     };
-    let (before, changes) = match (direction, step.name, status.map(|it| it.phase)) {
+    let (name, direction) = step.name.in_handover(direction);
+    let (before, changes) = match (direction, name, status.map(|it| it.phase)) {
+        (Direction::Forward, StepName::CheckCluster, _) => (cluster(&[C::CheckApache4]), vec![]),
+        (Direction::Forward, StepName::WriteFiles, _) => (vec![], hosts(&[H::Stage])),
         (Direction::Forward, StepName::Rehearse, _) => (cluster(&[C::Rehearse]), vec![]),
         (Direction::Forward, StepName::Prepare, _) => (vec![], cluster(&[C::Prepare])),
         (Direction::Forward, StepName::Migrate, Some(Phase::ZooKeeper)) => {
@@ -133,6 +138,7 @@ pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] 
         (StepName::CleanUp, Setup::SelfContained) => {
             &[HostOperation::WriteMigrationFile, HostOperation::WriteSelfContainedFile]
         }
+        (_, Setup::Changed) => &[HostOperation::Stage],
         _ => &[],
     }
 }

@@ -1,4 +1,4 @@
-//! The file `plan.json`: everything that `kedge migrate run` needs to know about a plan. Pure.
+//! Everything that a run needs to know about a plan or a rolling operation. A plan has it in the file `plan.json`. Pure.
 
 use std::collections::BTreeMap;
 
@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     files::{Files, additions_file_name, controller_file_name},
     layout::{Layout, Paths},
+    rolling::{Change, Rolling},
     routes::Route,
     steps::{self, FAULT_TOLERANT_VOTERS, Setup, Step, StepName, Target},
 };
@@ -22,7 +23,10 @@ pub struct Procedure {
     pub id: String,
     pub cluster_id: String,
     pub zookeeper: String,
-    pub route: Route,
+    /// None for a rolling operation.
+    pub route: Option<Route>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rolling: Option<Rolling>,
     pub target: Target,
     pub paths: Paths,
     pub has_client_file: bool,
@@ -34,7 +38,7 @@ pub struct Procedure {
     pub steps: Vec<Step>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Node {
     pub host: String,
     pub rack: Option<String>,
@@ -49,7 +53,7 @@ pub struct Node {
     pub broker_file: String,
     /// The file of the plan with its new settings.
     pub settings_file: Option<String>,
-    /// The log directory of a separate controller.
+    /// The log directory of a separate controller that the plan creates.
     pub controller_dir: Option<String>,
 }
 
@@ -83,9 +87,14 @@ impl Node {
         self.broker_address.is_some()
     }
 
+    /// Whether the plan creates it.
+    pub fn is_new(&self) -> bool {
+        self.controller_dir.is_some()
+    }
+
     /// Whether it has a process in this setup.
     pub fn runs_in(&self, setup: Setup) -> bool {
-        setup > Setup::Stopped || (setup == Setup::Original && self.is_broker())
+        setup > Setup::Stopped || (setup == Setup::Original && !self.is_new())
     }
 }
 
@@ -100,7 +109,8 @@ impl Procedure {
             id,
             cluster_id: cluster.id.clone(),
             zookeeper: cluster.zookeeper.clone(),
-            route: layout.route,
+            route: Some(layout.route),
+            rolling: None,
             target: layout.target,
             paths: layout.paths.clone(),
             has_client_file: files.texts.contains_key(CLIENT_FILE),
@@ -112,6 +122,42 @@ impl Procedure {
         }
     }
 
+    pub(crate) fn of_rolling(rolling: Rolling, cluster_id: String, nodes: BTreeMap<BrokerId, Node>) -> Procedure {
+        Procedure {
+            format: FORMAT,
+            id: String::new(),
+            cluster_id,
+            zookeeper: String::new(),
+            route: None,
+            target: if let Change::Move { to } = rolling.change { to } else { Target::Kedge },
+            rolling: Some(rolling),
+            paths: Paths::default(),
+            has_client_file: false,
+            release_version: None,
+            has_downtime: false,
+            nodes,
+            steps: Vec::new(),
+        }
+    }
+
+    /// Whether the cluster is stopped for its conversion.
+    pub fn is_offline(&self) -> bool {
+        self.route == Some(Route::Offline)
+    }
+
+    /// Whether it is the rolling operation that changes the nodes between Kedge and Apache Kafka 4.
+    pub fn is_move(&self) -> bool {
+        self.rolling.as_ref().is_some_and(|rolling| matches!(rolling.change, Change::Move { .. }))
+    }
+
+    /// Such as `route combined`, or the command of a rolling operation.
+    pub fn purpose(&self) -> String {
+        match (&self.rolling, self.route) {
+            (Some(rolling), _) => rolling.change.to_string(),
+            (None, route) => format!("route {}", route.map(Route::name).unwrap_or_default()),
+        }
+    }
+
     /// Checks a procedure that was read from a file.
     pub fn validate(&self) -> Result<(), InvalidProcedure> {
         if self.format != FORMAT {
@@ -120,7 +166,9 @@ impl Procedure {
         let has_all_nodes = self.steps.iter().flat_map(|step| &step.nodes).all(|id| self.nodes.contains_key(id));
         let has_enough_voters =
             self.position(StepName::FirstVoter).is_none() || self.voters().count() >= FAULT_TOLERANT_VOTERS;
-        let is_valid = has_all_nodes && has_enough_voters && self.nodes.values().any(Node::is_broker);
+        let has_one_purpose = self.route.is_some() != self.rolling.is_some();
+        let is_valid =
+            has_all_nodes && has_enough_voters && has_one_purpose && self.nodes.values().any(Node::is_broker);
         if is_valid { Ok(()) } else { Err(InvalidProcedure::Nodes) }
     }
 
@@ -153,6 +201,9 @@ impl Procedure {
 
     /// What a node runs in this setup, for messages.
     pub fn program(&self, id: BrokerId, setup: Setup) -> String {
+        if let Some(rolling) = &self.rolling {
+            return rolling.program(id, setup);
+        }
         let node = &self.nodes[&id];
         match (setup, node.apache_release) {
             _ if !node.runs_in(setup) => "nothing".to_owned(),
@@ -171,6 +222,12 @@ impl Procedure {
 
     /// Such as `broker 1`.
     pub fn node_name(&self, id: BrokerId) -> String {
-        format!("{} {id}", if self.nodes[&id].is_broker() { "broker" } else { "controller" })
+        let role = match &self.nodes[&id] {
+            node if node.is_broker() => "broker",
+            node if node.voter_address.is_some() => "controller",
+            // The hosts are surveyed before the cluster is asked.
+            _ => "node",
+        };
+        format!("{} {id}", role)
     }
 }

@@ -173,28 +173,31 @@ pub fn html(procedure: &Procedure, journal: &[Entry], kedge_version: &str, now_m
                 && (entry.direction, &entry.fact) == (direction, &Fact::Completed)
         })
     };
+    let subject = if procedure.rolling.is_some() { "rolling operation" } else { "migration" };
     let page = html! {
         (DOCTYPE)
         html lang="en" {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                title { "Runs of the migration of cluster " (procedure.cluster_id) }
+                title { "Runs of the " (subject) " of cluster " (procedure.cluster_id) }
                 style { (PreEscaped(STYLE)) }
             }
             body {
                 header {
-                    h1 { "All runs of the migration" }
+                    h1 { "All runs of the " (subject) }
                     p .muted {
-                        "Cluster " (procedure.cluster_id) " · route " (procedure.route.name()) " · written at " (date_and_time(now_ms))
+                        "Cluster " (procedure.cluster_id) " · " (procedure.purpose()) " · written at " (date_and_time(now_ms))
                         " UTC by Kedge " (kedge_version)
                     }
                 }
                 main {
                     section .wide { h2 { "Summary" } dl {
                         dt { "Nodes" } dd { (programs(procedure, journal).join(" · ")) }
-                        dt { "Copies of the metadata" } dd { (completions(Direction::Forward)) }
-                        dt { "Rollbacks" } dd { (completions(Direction::Back)) }
+                        @if procedure.rolling.is_none() {
+                            dt { "Copies of the metadata" } dd { (completions(Direction::Forward)) }
+                            dt { "Rollbacks" } dd { (completions(Direction::Back)) }
+                        }
                         dt { "Runs" } dd { (count(&|entry| matches!(entry.fact, Fact::RunBegan { .. }))) }
                         dt { "Pauses" } dd { (count(&|entry| matches!(entry.fact, Fact::Paused { .. }))) }
                         dt { "Interruptions" } dd { (lines.iter().filter(|line| line.text == INTERRUPTED).count()) }

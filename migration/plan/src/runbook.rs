@@ -118,6 +118,14 @@ fn phase(step: StepName, direction: Direction) -> &'static str {
         }
         S::UpgradeFeatures => ("upgrade", ""),
         S::CleanUp | S::RemoveLeftovers => ("clean-up", ""),
+        S::CheckCluster
+        | S::WriteFiles
+        | S::Restart
+        | S::FirstNode
+        | S::OtherNodes
+        | S::PassiveVoters
+        | S::Take
+        | S::LastVoter => unreachable!("a rolling operation has no runbook"),
     };
     if direction == Direction::Forward { forward } else { back }
 }

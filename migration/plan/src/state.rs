@@ -21,6 +21,14 @@ pub struct Intent {
     pub setup: Setup,
 }
 
+impl Intent {
+    /// The step of the handover that this restart stands for, and its direction. Going forward, a voter gets Apache Kafka.
+    pub fn in_handover(self) -> (StepName, Direction) {
+        let is_forward = matches!(self.setup, Setup::Apache4 | Setup::Changed);
+        self.step.in_handover(if is_forward { Direction::Forward } else { Direction::Back })
+    }
+}
+
 /// Process IDs are reused, but not with the same start time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProcessId {

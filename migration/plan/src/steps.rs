@@ -1,4 +1,4 @@
-//! The steps of a migration. The runbook is rendered from them, and `kedge migrate run` executes them. Pure.
+//! The steps of a migration and of a rolling operation. The runbook is rendered from them, and `kedge migrate run` executes them. Pure.
 //!
 //! [`crate::engine`] explains how to add one.
 
@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use kedge_metadata_state::BrokerId;
 use serde::{Deserialize, Serialize};
 
-use crate::{layout::Layout, routes::Route};
+use crate::{layout::Layout, routes::Route, state::Direction};
 
 /// With fewer voters, the quorum has no majority while one of them restarts.
 pub const FAULT_TOLERANT_VOTERS: usize = 3;
@@ -44,6 +44,10 @@ pub enum Setup {
     Apache4,
     /// The node's last program, with a file that refers to no earlier one, in a service that does not need ZooKeeper.
     SelfContained,
+    /// What a rolling operation makes of the node. There, `Original` is what it ran when the operation began.
+    Changed,
+    /// In a rolling operation, a process that may have started with neither of those two. No node is meant to run it.
+    Other,
 }
 
 /// How far the cluster's metadata has come on a live route.
@@ -85,6 +89,14 @@ pub enum StepName {
     StartKraft,
     CleanUp,
     RemoveLeftovers,
+    CheckCluster,
+    WriteFiles,
+    Restart,
+    FirstNode,
+    OtherNodes,
+    PassiveVoters,
+    Take,
+    LastVoter,
 }
 
 impl fmt::Display for StepName {
@@ -101,6 +113,10 @@ pub enum Pace {
     One,
     /// Those that an earlier step with [`Pace::One`] has left, one at a time.
     Remaining,
+    /// All but the active controller, one at a time.
+    AllButOne,
+    /// The one that an earlier step with [`Pace::AllButOne`] has left.
+    Last,
     /// All, one at a time.
     Rolling,
     /// All at once.
@@ -158,6 +174,14 @@ impl StepName {
             StepName::StartKraft => "Start the nodes in KRaft mode",
             StepName::CleanUp => "Free the nodes from ZooKeeper and the old files",
             StepName::RemoveLeftovers => "Delete the canary topic and leftover configs",
+            StepName::CheckCluster => "Check the cluster for Apache Kafka 4",
+            StepName::WriteFiles => "Write the files that the restarts need",
+            StepName::Restart => "Restart the nodes",
+            StepName::FirstNode => "Restart the first node",
+            StepName::OtherNodes => "Restart the other nodes",
+            StepName::PassiveVoters => "Replace all voters but the leader",
+            StepName::Take => "Make Kedge the leader",
+            StepName::LastVoter => "Replace the last voter",
         }
     }
 
@@ -167,13 +191,26 @@ impl StepName {
             StepName::Migrate => Some((Phase::ZooKeeper, Phase::Dual)),
             StepName::Finalize => Some((Phase::Dual, Phase::Final)),
             StepName::Handover => Some((Phase::Final, Phase::HandedOver)),
+            StepName::Take => Some((Phase::HandedOver, Phase::Final)),
             _ => None,
+        }
+    }
+
+    /// The move to Kedge is the handover in reverse. For its steps, this is what the handover does at the same point.
+    pub fn in_handover(self, direction: Direction) -> (StepName, Direction) {
+        let reversed = if direction == Direction::Forward { Direction::Back } else { Direction::Forward };
+        match self {
+            StepName::PassiveVoters => (StepName::OtherVoters, reversed),
+            StepName::Take => (StepName::Handover, reversed),
+            StepName::LastVoter => (StepName::FirstVoter, reversed),
+            _ => (self, direction),
         }
     }
 
     pub fn approval(self) -> Option<Approval> {
         let reason = match self {
             StepName::OtherBrokers => "Watch the first broker until you trust it.",
+            StepName::OtherNodes => "Watch the first node until you trust it.",
             StepName::KraftBrokers => {
                 "Watch the new controllers until you trust them. Apache Kafka 4 rejects clients older than Kafka 2.1."
             }
@@ -190,7 +227,7 @@ impl StepName {
 
     /// Whether it leaves the cluster as it is.
     pub fn is_check(self) -> bool {
-        matches!(self, StepName::Rehearse | StepName::CheckBrokers)
+        matches!(self, StepName::Rehearse | StepName::CheckBrokers | StepName::CheckCluster)
     }
 
     /// Whether `kedge migrate run --back` ends at this step.
@@ -201,15 +238,15 @@ impl StepName {
 }
 
 #[derive(Default)]
-struct Steps(Vec<Step>);
+pub(crate) struct Steps(pub Vec<Step>);
 
 impl Steps {
-    fn add(&mut self, name: StepName, nodes: &[BrokerId]) {
+    pub(crate) fn add(&mut self, name: StepName, nodes: &[BrokerId]) {
         self.0.push(Step { name, nodes: nodes.to_vec(), restart: None });
     }
 
     /// Leaves the step out if it would restart no node.
-    fn restart(&mut self, name: StepName, nodes: &[BrokerId], (back_to, to): (Setup, Setup), pace: Pace) {
+    pub(crate) fn restart(&mut self, name: StepName, nodes: &[BrokerId], (back_to, to): (Setup, Setup), pace: Pace) {
         if nodes.len() > usize::from(pace == Pace::Remaining) {
             self.0.push(Step { name, nodes: nodes.to_vec(), restart: Some(Restart { to, back_to, pace }) });
         }
@@ -245,20 +282,25 @@ impl Steps {
         let voters: Vec<BrokerId> = layout.voters.keys().copied().collect();
         let is_replaced = |id: &BrokerId| !layout.keeps_apache_kafka(*id) && !voters.contains(id);
         let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().filter(is_replaced).collect();
-        let setups = (Setup::KedgeKraft, Setup::Apache4);
+        // Two voters have no majority without the released one.
+        let replaced_voters = if voters.len() == FAULT_TOLERANT_VOTERS - 1 { &[] } else { voters.as_slice() };
         self.add(StepName::ConvertFiles, &[brokers.as_slice(), &voters].concat());
-        self.restart(StepName::ReplaceBrokers, &brokers, setups, Pace::Rolling);
-        match voters.len() {
-            1 => self.restart(StepName::OnlyVoter, &voters, setups, Pace::Rolling),
-            FAULT_TOLERANT_VOTERS.. => {
-                self.restart(StepName::FirstVoter, &voters, setups, Pace::One);
-                self.add(StepName::Handover, &[]);
-                self.restart(StepName::OtherVoters, &voters, setups, Pace::Remaining);
-            }
-            // Two voters have no majority without the released one.
-            _ => return,
+        self.replace_kedge(&brokers, replaced_voters, (Setup::KedgeKraft, Setup::Apache4));
+        if !replaced_voters.is_empty() {
+            self.add(StepName::UpgradeFeatures, &voters[..1]);
         }
-        self.add(StepName::UpgradeFeatures, &voters[..1]);
+    }
+
+    /// Replaces Kedge with Apache Kafka 4, on brokers that are not voters, and then on the voters.
+    pub(crate) fn replace_kedge(&mut self, brokers: &[BrokerId], voters: &[BrokerId], setups: (Setup, Setup)) {
+        self.restart(StepName::ReplaceBrokers, brokers, setups, Pace::Rolling);
+        if voters.len() >= FAULT_TOLERANT_VOTERS {
+            self.restart(StepName::FirstVoter, voters, setups, Pace::One);
+            self.add(StepName::Handover, &[]);
+            self.restart(StepName::OtherVoters, voters, setups, Pace::Remaining);
+        } else {
+            self.restart(StepName::OnlyVoter, voters, setups, Pace::Rolling);
+        }
     }
 
     fn offline(&mut self, layout: &Layout<'_>) {

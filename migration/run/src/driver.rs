@@ -1,7 +1,8 @@
 //! The real hosts, cluster and operator, as the engine sees them.
 //!
 //! `hosts` opens the hosts, `cluster` asks the nodes, `commands` completes the plan's command lines, and `canary` writes test records.
-//! `evidence` precedes an approval, `outage` a failure, and `ending` has the last step.
+//! `evidence` precedes an approval, `outage` a failure, and `ending` has the last step. `rolling` chooses a rolling
+//! operation, with the [`topology`] of the cluster.
 
 mod canary;
 mod cluster;
@@ -10,6 +11,8 @@ mod ending;
 mod evidence;
 mod hosts;
 mod outage;
+mod rolling;
+pub mod topology;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +25,7 @@ use kedge_admin::logins::LoginArgs;
 use kedge_client::tool::jvm_options;
 use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE};
 use kedge_metadata_state::{BrokerId, TimestampMs, history::CanaryTotals};
-use kedge_migration::{codes, node_api::ProblemView};
+use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_plan::{
     commands::{CommandLine, Value},
@@ -43,6 +46,7 @@ pub use self::{
     commands::logins,
     hosts::complete_procedure,
     outage::{Outage, trouble},
+    rolling::{RollingRequest, rolling_procedure},
 };
 use crate::{
     child,
@@ -52,8 +56,10 @@ use crate::{
 
 /// What the operator has asked for.
 pub struct Settings {
-    /// The directory that `kedge migrate plan` has written.
+    /// The directory with the inventory.
     pub plan_dir: PathBuf,
+    /// Those of `kedge rolling configure`. They may be secrets.
+    pub new_values: BTreeMap<String, String>,
     pub options: Options,
     pub accepts_downtime: bool,
     pub has_canary: bool,
@@ -127,7 +133,7 @@ impl<'a> Driver<'a> {
         procedure: &'a Procedure,
         operator: &'a mut dyn Operator,
     ) -> Result<Opened<'a>, Failure> {
-        let mut hosts = hosts::open(&settings.plan_dir, procedure, settings.options.timeout)?;
+        let mut hosts = hosts::open(settings, procedure)?;
         if procedure.position(StepName::RemoveLeftovers).is_some() && is_finished(&hosts.journal()?) {
             return Ok(Opened::Finished(ending::finished(&settings.plan_dir)));
         }
@@ -177,6 +183,9 @@ impl<'a> Driver<'a> {
         let hosts = self.hosts.assignments().iter().map(|(id, it)| (*id, it.host.name.as_str())).collect();
         self.operator.show_steps(&observed, &coming, &hosts);
         self.check_hosts(&observed)?;
+        if self.procedure.rolling.is_some() && observed.nodes.values().all(|node| node.intent.is_none()) {
+            self.check_downtime(coming.steps.iter().flat_map(|step| &step.restarts).map(|(id, _)| *id).collect())?;
+        }
         if self.procedure.has_downtime && !self.settings.accepts_downtime && !self.is_going_back() {
             return Err(failed(
                 "Some partitions have no spare replica, or the quorum has only one voter, so the restarts cause downtime. Pass \
@@ -219,6 +228,10 @@ impl<'a> Driver<'a> {
         if observed.interrupted_step().is_some() {
             let down = observed.down_nodes();
             ids.retain(|id| observed.nodes[id].intent.is_some() || !down.contains(id));
+        }
+        if self.procedure.rolling.is_some() {
+            let steps = || self.procedure.steps.iter().filter(|step| step.restart.is_some());
+            ids.retain(|id| steps().any(|step| step.nodes.contains(id)));
         }
         if self.is_going_back() {
             ids.retain(|id| observed.returns_to_original(*id, self.settings.options.until));
@@ -329,6 +342,12 @@ impl<'a> Driver<'a> {
         self.task(id, Task::Kedge(words)).map(drop)
     }
 
+    fn facts_for_apache_4(&self) -> Result<ClusterFacts, Failure> {
+        let mut facts = self.runtime.block_on(self.cluster.facts())?;
+        facts.problems.retain(is_open);
+        Ok(facts)
+    }
+
     fn execute_on_host(&mut self, id: BrokerId, operation: HostOperation) -> Result<(), Failure> {
         let node = &self.hosts.assignments()[&id].clone();
         let (commands, offline) = (commands::current(self.settings, self.procedure), commands::offline_node(node));
@@ -336,8 +355,7 @@ impl<'a> Driver<'a> {
         match operation {
             HostOperation::WriteMigrationFile => self.task(id, Task::WriteMigrationFile).map(drop),
             HostOperation::WriteKraftFile => {
-                let mut facts = self.runtime.block_on(self.cluster.facts())?;
-                facts.problems.retain(is_open);
+                let facts = self.facts_for_apache_4()?;
                 self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)
             }
             HostOperation::WriteSelfContainedFile => {
@@ -368,8 +386,11 @@ impl<'a> Driver<'a> {
                 self.kedge_on(id, commands.cancel(&offline))?;
                 self.task(id, Task::DeleteConversion).map(drop)
             }
+            HostOperation::Stage => self.stage(id),
             HostOperation::BackUp => {
-                self.kedge_on(id, commands.back_up_voter(&file(KRAFT_FILE), &Value::path(node.files_dir())))
+                let is_rolling = self.procedure.rolling.is_some();
+                let file = if is_rolling { Value::Text(self.task(id, Task::NameFile)?) } else { file(KRAFT_FILE) };
+                self.kedge_on(id, commands.back_up_voter(&file, &Value::path(node.files_dir())))
             }
             HostOperation::PreviewFeatures | HostOperation::UpgradeFeatures => {
                 let levels = self.feature_levels(id)?;

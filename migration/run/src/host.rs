@@ -17,7 +17,7 @@
 //! `docker` and `hook` implement. `processes`, `process` and `command_line` read what runs. [`script`] writes what will
 //! run, with the `jvm_options` and the `log_levels` of the original. `service_user` performs tasks with the service's
 //! permissions. In a container, `pod` performs them, with the broker's `saved_settings` and `saved_files`. `leftovers`
-//! lists the old files to which no `references` remain.
+//! lists the old files to which no `references` remain. `rolling` has what differs in a rolling operation.
 
 mod adopted;
 mod command_line;
@@ -33,6 +33,7 @@ mod pod;
 mod process;
 mod processes;
 mod references;
+pub(crate) mod rolling;
 mod saved_files;
 mod saved_settings;
 pub mod script;
@@ -124,6 +125,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         (_, None) => refuse("no node was named"),
         (Request::Lock, Some(node)) => node.store.lock().map(json),
         (Request::Inspect, Some(node)) => node.inspect().map(json),
+        (Request::Survey, Some(node)) => node.survey().map(json),
         (Request::Act(action), Some(node)) => node.act(action).map(json),
         (Request::Journal, Some(node)) => node.store.read().map(|stored| json(stored.journal)),
         (Request::Record(entry), Some(node)) => node.store.update(|stored| stored.journal.push(entry)).map(json),

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
+    rolling::Survey,
     state::{Entry, Nodes},
     world::{Action, Failure},
 };
@@ -26,6 +27,8 @@ pub trait Hosts {
     fn try_lock(&mut self) -> Result<bool, Failure>;
     /// Fails if this run has lost the lock.
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure>;
+    /// What each node runs, and the latest rolling operation. It needs no lock.
+    fn survey(&mut self) -> Result<Survey, Failure>;
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure>;
     fn journal(&mut self) -> Result<Vec<Entry>, Failure>;
     fn record(&mut self, entry: Entry) -> Result<(), Failure>;

@@ -1,6 +1,9 @@
 //! The file `inventory.properties`: how to reach each node's host, and what is installed there. Pure.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
 use kedge_config::{Properties, kraft::property_line};
 use kedge_metadata_state::BrokerId;
@@ -14,7 +17,12 @@ pub(crate) type Key = (&'static str, &'static str, &'static str);
 /// Where Kedge's image has the binary.
 pub(crate) const KEDGE_IN_IMAGE: &str = "/usr/bin/kedge";
 
-const KEYS: [Key; 17] = [
+pub const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
+pub const BOOTSTRAP_CONTROLLERS: &str = "bootstrap.controllers";
+
+const KEYS: [Key; 19] = [
+    (BOOTSTRAP_SERVERS, "", "The brokers through which kedge rolling finds the cluster."),
+    (BOOTSTRAP_CONTROLLERS, "", "The controllers, if the brokers do not list them."),
     ("connection", "ssh", "ssh, or local for a node on this machine. For pods, see docs/run-kubernetes.md."),
     ("ssh.config", "", "A file for ssh -F. By default, ssh reads your own configuration."),
     ("sudo", "true", "Whether to run Kedge with sudo on the hosts. systemd needs root."),
@@ -93,17 +101,39 @@ pub enum InventoryError {
     NotForKubernetes,
     #[error("the route apache-brokers is not available for containers; write the plan with another --route")]
     NotForDocker,
+    #[error("it names no node; add a line node.ID.host=HOST for each")]
+    NoNodes,
 }
 
-/// The file that `kedge migrate plan` writes.
+/// The nodes that have a key of their own.
+pub(crate) fn node_ids(file: &Properties) -> Result<BTreeSet<BrokerId>, InventoryError> {
+    let id = |(key, _): (&str, &str)| key.strip_prefix("node.")?.split_once('.')?.0.parse().ok();
+    Some(file.iter().filter_map(id).collect::<BTreeSet<_>>())
+        .filter(|ids| !ids.is_empty())
+        .ok_or(InventoryError::NoNodes)
+}
+
+/// The file that `kedge migrate plan` or `kedge rolling inventory` writes.
 pub fn template(procedure: &Procedure) -> String {
-    let mut text = "# Check this file before you run kedge migrate run. docs/run.md explains it.\n\
-        # To set a key for one node only, put node.ID. before it, as in node.1.unit=kafka-a.service.\n"
-        .to_owned();
-    let has_controllers = procedure.nodes.values().any(|node| !node.is_broker());
+    let is_rolling = procedure.rolling.is_some();
+    let (command, page) = if is_rolling { ("rolling", "rolling") } else { ("migrate run", "run") };
+    let mut text = format!(
+        "# Check this file before you run kedge {command}. docs/{page}.md explains it.\n\
+         # To set a key for one node only, put node.ID. before it, as in node.1.unit=kafka-a.service.\n"
+    );
+    let has_controllers = procedure.nodes.values().any(|node| node.is_new());
     for (key, default, comment) in KEYS {
         let line = match key {
-            "kafka.home" if procedure.route != Route::ApacheBrokers => continue,
+            BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if !is_rolling => continue,
+            BOOTSTRAP_SERVERS => {
+                let brokers: Vec<&str> =
+                    procedure.nodes.values().filter_map(|it| it.broker_address.as_deref()).collect();
+                property_line(key, &brokers.join(","))
+            }
+            BOOTSTRAP_CONTROLLERS => {
+                property_line(key, &procedure.voters().map(|(_, it)| it).collect::<Vec<_>>().join(","))
+            }
+            "kafka.home" if procedure.route != Some(Route::ApacheBrokers) => continue,
             _ if key.starts_with("controller.") && !has_controllers => continue,
             "controller.kafka.opts" => property_line(key, &procedure.paths.login_options.join(" ")),
             "host" => String::new(),
@@ -113,7 +143,7 @@ pub fn template(procedure: &Procedure) -> String {
     }
     for (id, node) in &procedure.nodes {
         text += &property_line(&format!("node.{id}.host"), &node.host);
-        if !node.is_broker() {
+        if node.is_new() {
             text += &format!("node.{id}.unit=kafka-controller-{id}.service\n");
         }
     }
@@ -226,7 +256,7 @@ impl NodeKeys<'_> {
         let node = &procedure.nodes[&id];
         Ok(match self.optional_path("hook")? {
             Some(program) => Service::Hook { program: program.into() },
-            None if self.get("container").is_empty() || !node.is_broker() => {
+            None if self.get("container").is_empty() || node.is_new() => {
                 Service::Systemd { unit: format!("{}.service", self.name("unit")?.trim_end_matches(".service")) }
             }
             None if node.keeps_apache_kafka => return Err(InventoryError::NotForDocker),

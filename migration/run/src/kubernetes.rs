@@ -28,6 +28,7 @@ use kedge_config::host_and_port;
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
     procedure::Procedure,
+    rolling::Survey,
     state::{Entry, NodeStatus, Nodes},
     steps::Setup,
     world::{Action, Failure},
@@ -202,6 +203,10 @@ impl Hosts for StatefulSet {
             nodes.insert(id, status);
         }
         Ok(nodes)
+    }
+
+    fn survey(&mut self) -> Result<Survey, Failure> {
+        Err(Failure::Failed("Rolling operations are not available for pods. See docs/kubernetes.md.".to_owned()))
     }
 
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {

@@ -1,4 +1,4 @@
-//! The I/O of `kedge migrate run`, and its part on the hosts. `kedge_plan::engine` decides what to do.
+//! The I/O of `kedge migrate run` and `kedge rolling`, and their part on the hosts. `kedge_plan::engine` decides what to do.
 //!
 //! The top of `migration/plan/src/engine.rs` explains why a run that is killed and repeated is safe, and **how to add a
 //! step**. The top of [`host`] explains what a host guarantees for that, and `docs/decisions/running-a-plan.md`

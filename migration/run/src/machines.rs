@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
     procedure::Procedure,
+    rolling::Survey,
     state::{Entry, Nodes},
     world::{Action, Failure},
 };
@@ -62,6 +63,11 @@ impl Hosts for Machines {
 
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
         self.call_all(ids, &Request::Inspect)
+    }
+
+    fn survey(&mut self) -> Result<Survey, Failure> {
+        let ids: Vec<BrokerId> = self.connections.keys().copied().collect();
+        self.call_all(&ids, &Request::Survey)
     }
 
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {

@@ -13,7 +13,15 @@ use kedge_files::names::run::{
 };
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
-use kedge_plan::{files::BROKER_PROVIDER, procedure::Node, routes::Route, state::Entry, steps::Setup, world::Action};
+use kedge_plan::{
+    files::BROKER_PROVIDER,
+    procedure::{Node, Procedure},
+    rolling::{Change, Program},
+    routes::Route,
+    state::Entry,
+    steps::Setup,
+    world::Action,
+};
 use serde::{Deserialize, Serialize};
 
 use crate::inventory::{Host, Service};
@@ -31,12 +39,12 @@ pub const POD_LOG_DIR: &str = "/var/log/kedge-run";
 /// The file that starts a setup. None for the original setup.
 pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
     Some(match setup {
-        Setup::Original => return None,
+        Setup::Original | Setup::Other => return None,
         Setup::Stopped => STOPPED_SCRIPT,
         Setup::Migration => MIGRATION_SCRIPT,
         Setup::KedgeKraft => KEDGE_SCRIPT,
         Setup::Apache4 => APACHE_4_SCRIPT,
-        Setup::SelfContained => SELF_CONTAINED_SCRIPT,
+        Setup::SelfContained | Setup::Changed => SELF_CONTAINED_SCRIPT,
     })
 }
 
@@ -47,13 +55,15 @@ pub struct Assignment {
     pub cluster_id: String,
     /// The cluster's `zookeeper.connect`.
     pub zookeeper: String,
-    pub route: Route,
+    pub route: Option<Route>,
+    /// A rolling operation, which the host stores.
+    pub rolling: Option<Box<Procedure>>,
     pub node_id: BrokerId,
     pub node: Node,
     pub host: Host,
     /// The setups that the plan gives the node before the clean-up.
     pub setups: BTreeSet<Setup>,
-    /// The plan's settings for the node.
+    /// The plan's settings for the node, or the new values of a rolling operation.
     pub settings: BTreeMap<String, String>,
     /// The path at which they expect the generated password, and the content of that file.
     pub secret_file: Option<(String, String)>,
@@ -80,6 +90,16 @@ impl Assignment {
         self.settings.values().any(|value| value.contains(&format!("${{{BROKER_PROVIDER}:")))
     }
 
+    /// None in a migration.
+    pub fn change(&self) -> Option<&Change> {
+        Some(&self.rolling.as_ref()?.rolling.as_ref()?.change)
+    }
+
+    /// What the node ran when the rolling operation began.
+    pub fn program(&self) -> Option<&Program> {
+        self.rolling.as_ref()?.rolling.as_ref()?.programs.get(&self.node_id)
+    }
+
     pub fn file(&self, name: &str) -> String {
         self.files_dir().join(name).display().to_string()
     }
@@ -95,6 +115,8 @@ pub enum Request {
     /// Everything that changes the host needs the lock.
     Lock,
     Inspect,
+    /// Before a rolling operation is chosen.
+    Survey,
     Act(Action),
     Journal,
     Record(Entry),
@@ -164,6 +186,10 @@ pub enum Task {
         /// The node can still return to Kedge, or runs it.
         keeps_kedge_keys: bool,
     },
+    /// Checks the node before a rolling operation stops it, and writes its file for Apache Kafka 4 with these facts.
+    Stage(Option<Box<ClusterFacts>>),
+    /// The path of the properties file with which the node runs.
+    NameFile,
     /// Runs `kedge` with these arguments.
     Kedge(Vec<String>),
     /// Runs `kedge migrate offline cancel --json` with these arguments. It also succeeds if only other nodes are still adopted.

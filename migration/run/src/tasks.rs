@@ -2,6 +2,7 @@
 
 pub(crate) mod apache;
 pub(crate) mod check;
+mod rolling;
 pub(crate) mod self_contained;
 
 use std::{
@@ -44,7 +45,15 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
             self_contained::write(job, cluster.as_deref(), *keeps_kedge_keys)?;
         }
         Task::WriteMigrationFile => drop(write_migration_file(job, &dir)?),
-        Task::WriteKraftFile(cluster) => write_kraft_file(&dir, cluster, output)?,
+        Task::WriteKraftFile(cluster) => {
+            let text = convert_for_apache_4(&dir.join(MIGRATION_FILE), cluster, output)?;
+            replace(&dir.join(KRAFT_FILE), text.as_bytes())?;
+        }
+        Task::Stage(cluster) => rolling::stage(job, cluster.as_deref(), output)?,
+        Task::NameFile => {
+            let file = job.current_file.as_ref().ok_or_else(|| ToolError::new("its service is not running"))?;
+            output.text = file.display().to_string();
+        }
         Task::Kedge(words) => {
             let result = kedge(job, words)?;
             match result.code {
@@ -111,12 +120,11 @@ fn write_migration_file(job: &Job, dir: &Path) -> Result<PathBuf, ToolError> {
     replace(&path, &content).map(|()| path)
 }
 
-fn write_kraft_file(dir: &Path, cluster: &ClusterFacts, output: &mut TaskOutput) -> Result<(), ToolError> {
-    let from = dir.join(MIGRATION_FILE);
-    let converted = kraft_properties::convert(&from, cluster)?.converted;
+fn convert_for_apache_4(from: &Path, cluster: &ClusterFacts, output: &mut TaskOutput) -> Result<String, ToolError> {
+    let converted = kraft_properties::convert(from, cluster)?.converted;
     report_problems(&cluster.problems, output)?;
-    report_problems(&kraft_properties::problems(&converted), output).map_err(in_file(&from))?;
-    replace(&dir.join(KRAFT_FILE), converted.text().as_bytes())
+    report_problems(&kraft_properties::problems(&converted), output).map_err(in_file(from))?;
+    Ok(converted.text())
 }
 
 fn report_problems(problems: &[ProblemView], output: &mut TaskOutput) -> Result<(), ToolError> {

@@ -14,6 +14,7 @@ names! { IN_PLAN:
     RUN_LOG_FILE = "run.log" in "{}", "The output of every run.";
     RUN_REPORT = "run-report" in "{}.html`, `{}.json",
         "The [report of all runs](run.md#progress-and-reports). With `--sign`, each report has a `.sig` file.";
+    ROLLING_REPORT_PREFIX = "rolling-" in "{}N-OPERATION.html`, `{}N-OPERATION.json", "The same for a [rolling operation](rolling.md).";
     QUORUM_REPORT = "report" in "{}.html`, `{}.json", "The [quorum's report](monitoring.md#the-report), up to the finalization.";
     FINALIZE_BACKUP_PREFIX = "before-finalize-" in "{}TIME.backup", "A backup of the metadata. It contains credentials.";
     LEFTOVERS_FILE = "leftovers.txt" in "{}", "The files that you can remove [after the clean-up](run.md#the-clean-up).";
@@ -25,13 +26,15 @@ names! { ON_HOST:
     KEDGE_SCRIPT = "start-kedge.sh" in "{}", "The same for Kedge in KRaft mode.";
     APACHE_4_SCRIPT = "start-apache-4.sh" in "{}", "The same for Apache Kafka 4.";
     STOPPED_SCRIPT = "start-nothing.sh" in "{}", "The same for a node that has to stay stopped.";
-    SELF_CONTAINED_SCRIPT = "start.sh" in "{}", "The node's last script, from the clean-up.";
+    SELF_CONTAINED_SCRIPT = "start.sh" in "{}", "The node's last script, from the clean-up or from a [rolling operation](rolling.md).";
     ORIGINAL_SCRIPT = "start-original.sh" in "{}", "For a broker without a unit: its original command.";
     PROCESS_FILE = "process.json" in "{}", "For a broker without a unit: its process.";
     STATE_FILE = "state.json" in "{}",
         "What the node is meant to run, and whether its restart is complete. The broker with the lowest ID also keeps the journal of \
          the whole run.";
-    LOCK_FILE = "lock" in "{}", "The lock of a run. `state.json` is written only under it.";
+    ROLLING_FILE = "rolling.json" in "{}", "The same for the latest rolling operation, with its steps and what the node had before it.";
+    PREVIOUS_BINARY = "kedge-previous" in "{}", "A copy of the binary that the node ran before its latest upgrade.";
+    LOCK_FILE = "lock" in "{}", "The lock of a run. `state.json` and `rolling.json` are written only under it.";
     LOG_LEVELS_FILE = "log-levels.properties" in "{}", "The former log levels, for Apache Kafka 4.";
     ORIGINAL_DIR = "original" in "{}/", "In Docker and on Kubernetes: the broker's settings, and copies of the files that they name.";
     CONTAINER_FILE = "container.json" in "{}", "In Docker: the description of the original container.";
@@ -42,6 +45,7 @@ names! { ON_HOST:
         "A copy of the original properties file, with the overrides and the plan's settings.";
     KRAFT_FILE = "kraft.properties" in "files/{}", "Its conversion for KRaft mode.";
     SELF_CONTAINED_FILE = "server.properties" in "files/{}", "The node's last properties file, from the clean-up.";
+    APACHE_4_FILE = "apache-4.properties" in "files/{}", "The node's properties file after `kedge rolling move --to apache-4`.";
     LOGS_DIR = "logs" in "files/{}/", "Apache Kafka 4's logs, if they have no other place.";
     OUTPUT_FILE = "output.log" in "files/{}", "The output of a plain process, if it has no other place.";
     BUNDLE_FILE = "cluster.bundle" in "files/{}", "On the route `offline`: the converted metadata. It contains credentials.";

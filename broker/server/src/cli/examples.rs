@@ -13,6 +13,10 @@ pub(super) const SERVER: &str = r"Examples:
   # Start a node with one property overridden
   kedge server config/server.properties --override log.dirs=/var/lib/kedge";
 
+pub(super) const ROLLING: &str = r"Examples:
+  kedge rolling inventory --bootstrap-server kafka1:9092 --out cluster
+  kedge rolling upgrade cluster";
+
 pub(super) const STORAGE: &str = r#"Examples:
   # Generate a cluster ID once, and format every node with it
   CLUSTER_ID=$(kedge storage random-uuid)

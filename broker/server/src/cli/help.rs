@@ -9,6 +9,7 @@ type Group = (&'static str, &'static str);
 const KEDGE: &[Group] = &[
     ("Migrate a cluster (begin with: kedge migrate plan)", "migrate handover explain"),
     ("Run a node (begin with: kedge server)", "server storage safe-to-restart"),
+    ("Restart, reconfigure or upgrade a cluster", "rolling"),
     ("Topics and records", "topics produce consume groups transactions get-offsets delete-records"),
     ("Configs and security", "configs acls delegation-tokens"),
     ("Place partitions", "balance reassign leader-election"),

@@ -23,6 +23,7 @@ use kedge_migration_cli::{
     explain::{self, ExplainArgs},
     handover::{self, HandoverCommand},
     migrate::{self, MigrateCommand, safe_to_restart::SafeToRestartArgs},
+    rolling::{self, RollingCommand},
 };
 use kedge_tools::{
     ToolError,
@@ -150,6 +151,9 @@ enum Command {
     /// Migrates a live or stopped cluster from ZooKeeper to KRaft, or rolls the migration back.
     #[command(subcommand, after_help = examples::MIGRATE)]
     Migrate(MigrateCommand),
+    /// Restarts, reconfigures or upgrades a cluster, or moves it between Kedge and Apache Kafka 4, one node at a time.
+    #[command(subcommand, after_help = examples::ROLLING)]
+    Rolling(RollingCommand),
     /// Replaces Kedge with Apache Kafka 4, and takes the quorum back.
     #[command(subcommand, after_help = examples::HANDOVER)]
     Handover(HandoverCommand),
@@ -187,8 +191,10 @@ pub fn main() -> ExitCode {
             let is_error = error.use_stderr();
             // Nobody reads it: nothing is left to do.
             let _ = error.print();
-            let has_own_codes =
-                matches!(std::env::args().nth(1).as_deref(), Some("migrate" | "handover" | "safe-to-restart"));
+            let has_own_codes = matches!(
+                std::env::args().nth(1).as_deref(),
+                Some("migrate" | "rolling" | "handover" | "safe-to-restart")
+            );
             let usage = if has_own_codes { kedge_report::exit_code::Exit::Usage.code() } else { 1 };
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
         }
@@ -224,6 +230,10 @@ pub fn main() -> ExitCode {
             // `run` keeps several connections open for each node.
             kedge_api::descriptors::raise_limit();
             migrate::main(&command, kedge_controller_shell::crash_points::hit)
+        }
+        Command::Rolling(command) => {
+            kedge_api::descriptors::raise_limit();
+            rolling::main(&command)
         }
         Command::SafeToRestart(args) => migrate::main(&MigrateCommand::SafeToRestart(args), |_| ()),
         Command::Handover(command) => handover::main(&command),

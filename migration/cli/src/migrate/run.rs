@@ -1,4 +1,4 @@
-//! `kedge migrate run`: the arguments and the output of a run, which `kedge_run` executes.
+//! `kedge migrate run`: the arguments and the output of a run, which `kedge_run` executes. `kedge rolling` shares both.
 //!
 //! `preview` shows what will happen, `screen` prints the progress, and `report` writes the record.
 
@@ -7,6 +7,7 @@ mod report;
 mod screen;
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     path::{Path, PathBuf},
     time::Duration,
@@ -20,6 +21,7 @@ use kedge_files::names::run::{PLAN_FILE, RUN_LOG_FILE};
 use kedge_plan::{
     engine::{Options, Outcome},
     procedure::Procedure,
+    rolling::Change,
     state::{Direction, Fact},
     steps::StepName,
     world::{Failure, World as _},
@@ -40,7 +42,14 @@ pub struct RunArgs {
     #[arg(value_name = "PLAN")]
     plan: PathBuf,
     #[command(flatten)]
-    confirmation: ExecuteArgs,
+    options: RunOptions,
+    #[command(flatten)]
+    steps: StepOptions,
+}
+
+/// The options of a run that has several steps.
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct StepOptions {
     /// Stops after this step. With --back, stops when this step has been taken back.
     #[arg(long, value_name = "STEP", hide_possible_values = true)]
     until: Option<StepName>,
@@ -50,6 +59,13 @@ pub struct RunArgs {
     /// Runs these steps without asking, separated by commas. The preview shows which steps ask.
     #[arg(long, value_name = "STEP", value_delimiter = ',', hide_possible_values = true)]
     approve: Vec<StepName>,
+}
+
+/// The options of every run.
+#[derive(Clone, Debug, Args)]
+pub(crate) struct RunOptions {
+    #[command(flatten)]
+    confirmation: ExecuteArgs,
     /// Accepts the downtime of partitions that have no more replicas than min.insync.replicas, and of a single voter.
     #[arg(long)]
     accept_downtime: bool,
@@ -75,13 +91,20 @@ pub struct RunArgs {
     json: bool,
 }
 
-impl RunArgs {
-    fn settings(&self) -> Settings {
+impl StepOptions {
+    pub(crate) fn only_back(back: bool) -> StepOptions {
+        StepOptions { back, ..StepOptions::default() }
+    }
+}
+
+impl RunOptions {
+    pub(crate) fn settings(&self, dir: &Path, steps: &StepOptions) -> Settings {
         Settings {
-            plan_dir: self.plan.clone(),
+            plan_dir: dir.to_owned(),
+            new_values: BTreeMap::new(),
             options: Options {
-                direction: if self.back { Direction::Back } else { Direction::Forward },
-                until: self.until,
+                direction: if steps.back { Direction::Back } else { Direction::Forward },
+                until: steps.until,
                 restarts_racks: self.by_rack,
                 timeout: Duration::from_secs(self.wait_timeout.into()),
                 quiet_period: Duration::from_secs(self.quiet_period.into()),
@@ -94,22 +117,31 @@ impl RunArgs {
         }
     }
 
-    /// Reads the plan, and checks that the options fit it.
-    fn procedure(&self) -> Result<Procedure, ToolError> {
-        let mut procedure = read_plan(&self.plan)?;
-        driver::complete_procedure(&self.plan, &mut procedure)?;
-        if let Some(meant) = self.confirmation.cluster.as_ref().filter(|meant| **meant != procedure.cluster_id) {
-            return Err(ToolError(format!("this plan is for cluster {}, not {meant}", procedure.cluster_id)));
-        }
-        if let Some(until) = self.until.filter(|until| procedure.position(*until).is_none()) {
-            let names: Vec<String> = procedure.steps.iter().map(|step| step.name.to_string()).collect();
-            return Err(ToolError(format!("this plan has no step {until}; its steps are {}", names.join(", "))));
-        }
-        Ok(procedure)
+    pub(crate) fn cluster_id(&self) -> Option<&str> {
+        self.confirmation.cluster.as_deref()
     }
 }
 
-pub(super) fn read_plan(dir: &Path) -> Result<Procedure, ToolError> {
+impl RunArgs {
+    /// Reads the plan, and checks that it is for the cluster of `--cluster`.
+    fn procedure(&self) -> Result<Procedure, ToolError> {
+        let mut procedure = read_plan(&self.plan)?;
+        driver::complete_procedure(&self.plan, &mut procedure)?;
+        match self.options.cluster_id().filter(|meant| *meant != procedure.cluster_id) {
+            Some(meant) => Err(ToolError(format!("this plan is for cluster {}, not {meant}", procedure.cluster_id))),
+            None => Ok(procedure),
+        }
+    }
+}
+
+fn check_until(procedure: &Procedure, until: Option<StepName>) -> Result<(), Failure> {
+    let Some(until) = until.filter(|until| procedure.position(*until).is_none()) else { return Ok(()) };
+    let names: Vec<String> = procedure.steps.iter().map(|step| step.name.to_string()).collect();
+    let subject = if procedure.rolling.is_some() { "operation" } else { "plan" };
+    Err(failed(format!("this {subject} has no step {until}; its steps are {}", names.join(", "))))
+}
+
+pub(crate) fn read_plan(dir: &Path) -> Result<Procedure, ToolError> {
     let path = dir.join(PLAN_FILE);
     let text = read_text(&path)
         .map_err(|error| in_file(&path)(format!("{error}. Write a plan with kedge migrate plan --out DIR")))?;
@@ -127,23 +159,32 @@ fn down_nodes(outage: &Outage) -> String {
     Some(outage.text()).filter(|text| !text.is_empty()).unwrap_or_else(|| "No node is down.\n".to_owned())
 }
 
-fn end_of_rollback(step: StepName) -> String {
-    format!("The way back ends at the step {step}. See \"Rollback with --back\" in docs/run.md.")
+fn end_of_rollback(procedure: &Procedure, step: StepName) -> String {
+    let page = if procedure.rolling.is_some() { "docs/rolling.md" } else { "\"Rollback with --back\" in docs/run.md" };
+    format!("The way back ends at the step {step}. See {page}.")
 }
 
 /// It blocks, so it must not be called inside an async runtime.
 pub(super) fn main(args: &RunArgs) -> Exit {
-    let settings = args.settings();
-    let mut screen = Screen::new(args.json, settings.options, args.approve.clone());
-    let mut has_begun = false;
-    let (exit, message) = run(args, &settings, &mut screen, &mut has_begun).unwrap_or_else(|failure| {
-        let (down, advice) = match (has_begun, args.back) {
-            (false, _) => (settings.outage.text(), NOTHING_CHANGED),
-            (true, false) => (
-                down_nodes(&settings.outage),
-                "The run is paused. Repeat the command to continue, or add --back to go back.",
-            ),
-            (true, true) => (down_nodes(&settings.outage), "The run is paused. Repeat the command to continue."),
+    let settings = args.options.settings(&args.plan, &args.steps);
+    execute(&args.options, &args.steps, &settings, |_| args.procedure().map_err(failed))
+}
+
+/// Shows or runs the steps of a procedure. It blocks too.
+pub(crate) fn execute(
+    args: &RunOptions,
+    steps: &StepOptions,
+    settings: &Settings,
+    procedure: impl FnOnce(&Settings) -> Result<Procedure, Failure>,
+) -> Exit {
+    let mut screen = Screen::new(args.json, settings.options, steps.approve.clone());
+    let mut advice_if_begun = None;
+    let result =
+        procedure(settings).and_then(|procedure| run(args, settings, &procedure, &mut screen, &mut advice_if_begun));
+    let (exit, message) = result.unwrap_or_else(|failure| {
+        let (down, advice) = match advice_if_begun {
+            None => (settings.outage.text(), NOTHING_CHANGED),
+            Some(advice) => (down_nodes(&settings.outage), advice),
         };
         let exit = if matches!(failure, Failure::Unknown(_)) { Exit::NoAnswer } else { Exit::Blocked };
         (exit, format!("{down}{failure}\n{advice}"))
@@ -153,10 +194,11 @@ pub(super) fn main(args: &RunArgs) -> Exit {
 }
 
 /// A preview fails where the run would, and while a restart is unfinished.
-fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outage: &Outage) -> (Exit, String) {
+fn end_of_preview(settings: &Settings, procedure: &Procedure, checked: &Checked) -> (Exit, String) {
+    let is_back = settings.options.direction == Direction::Back;
     let options = format!("--execute --cluster {}", procedure.cluster_id);
-    let (exit, verdict) = match (checked.coming.end, args.back) {
-        (Some(step), _) if checked.coming.steps.is_empty() => (Exit::Blocked, end_of_rollback(step)),
+    let (exit, verdict) = match (checked.coming.end, is_back) {
+        (Some(step), _) if checked.coming.steps.is_empty() => (Exit::Blocked, end_of_rollback(procedure, step)),
         (_, true) => (Exit::Success, format!("The hosts can go back. To do that, add: {options}")),
         (_, false) if checked.down_nodes.is_empty() => {
             (Exit::Success, format!("All hosts have passed their checks. To proceed, add: {options}"))
@@ -168,21 +210,21 @@ fn end_of_preview(args: &RunArgs, procedure: &Procedure, checked: &Checked, outa
     };
     let was_going_back =
         checked.journal.last().is_some_and(|last| last.direction == Direction::Back && last.fact != Fact::RunEnded);
-    let hint = if was_going_back && !args.back {
+    let hint = if was_going_back && !is_back {
         "The last run was going back, and has not finished. To continue that, add --back.\n"
     } else {
         ""
     };
-    (exit, format!("{}{hint}{NOTHING_CHANGED} {verdict}", outage.text()))
+    (exit, format!("{}{hint}{NOTHING_CHANGED} {verdict}", settings.outage.text()))
 }
 
 /// Opens the run's log file, and makes a signal say which nodes are down.
-fn prepare_to_execute(args: &RunArgs, outage: &Outage, screen: &mut Screen) -> Result<(), ToolError> {
-    let path = args.plan.join(RUN_LOG_FILE);
+fn prepare_to_execute(settings: &Settings, screen: &mut Screen) -> Result<(), ToolError> {
+    let path = settings.plan_dir.join(RUN_LOG_FILE);
     let command: Vec<String> = std::env::args_os().map(|word| word.to_string_lossy().into_owned()).collect();
     let log = File::options().create(true).append(true).open(&path);
     log.and_then(|log| screen.output.begin_log(log, &command.join(" "))).map_err(in_file(&path))?;
-    let (output, outage) = (screen.output.clone(), outage.clone());
+    let (output, outage) = (screen.output.clone(), settings.outage.clone());
     crate::interrupt::on_termination(move || {
         let advice = "The run is interrupted. A command that it has started may continue. Repeat the command to go on.";
         output.interrupted(&format!("{}{advice}", down_nodes(&outage)));
@@ -190,19 +232,37 @@ fn prepare_to_execute(args: &RunArgs, outage: &Outage, screen: &mut Screen) -> R
     Ok(())
 }
 
-fn run(
-    args: &RunArgs,
-    settings: &Settings,
-    screen: &mut Screen,
-    has_begun: &mut bool,
-) -> Result<(Exit, String), Failure> {
-    let procedure = args.procedure().map_err(failed)?;
-    if args.confirmation.execute {
-        prepare_to_execute(args, &settings.outage, screen).map_err(failed)?;
+/// Why a rolling operation has no steps.
+fn nothing_to_do(change: &Change) -> &'static str {
+    match change {
+        Change::Restart { .. } => "No node was named.",
+        Change::Configure { .. } => {
+            "The files have these settings already. If you have edited them yourself, run kedge rolling restart."
+        }
+        Change::Upgrade => "No node runs another version of Kedge than the inventory's.",
+        Change::Move { .. } => "Every node runs that program already.",
     }
-    let mut driver = match Driver::open(settings, &procedure, screen)? {
+}
+
+fn run(
+    args: &RunOptions,
+    settings: &Settings,
+    procedure: &Procedure,
+    screen: &mut Screen,
+    advice_if_begun: &mut Option<&str>,
+) -> Result<(Exit, String), Failure> {
+    let is_back = settings.options.direction == Direction::Back;
+    let change = procedure.rolling.as_ref().map(|rolling| &rolling.change);
+    if let Some(change) = change.filter(|_| procedure.steps.is_empty()) {
+        return Ok((Exit::Success, format!("{NOTHING_CHANGED} {}", nothing_to_do(change))));
+    }
+    check_until(procedure, settings.options.until)?;
+    if args.confirmation.execute {
+        prepare_to_execute(settings, screen).map_err(failed)?;
+    }
+    let mut driver = match Driver::open(settings, procedure, screen)? {
         Opened::Unfinished(driver) => driver,
-        Opened::Finished(_) if args.back => return Ok((Exit::Blocked, end_of_rollback(StepName::CleanUp))),
+        Opened::Finished(_) if is_back => return Ok((Exit::Blocked, end_of_rollback(procedure, StepName::CleanUp))),
         Opened::Finished(message) => return Ok((Exit::Success, format!("{NOTHING_CHANGED} {message}"))),
     };
     if args.confirmation.execute
@@ -212,15 +272,22 @@ fn run(
     }
     let checked = driver.check()?;
     if !args.confirmation.execute {
-        return Ok(end_of_preview(args, &procedure, &checked, &settings.outage));
+        return Ok(end_of_preview(settings, procedure, &checked));
     }
     // A wrong key or a read-only directory must not fail the run at its end.
-    report::write(args, &procedure, &checked.journal).map_err(failed)?;
-    *has_begun = true;
+    report::write(settings, procedure, &checked.journal).map_err(failed)?;
+    *advice_if_begun = Some(match is_back || matches!(change, Some(Change::Restart { .. })) {
+        true => "The run is paused. Repeat the command to continue.",
+        false => "The run is paused. Repeat the command to continue, or add --back to go back.",
+    });
     let outcome = driver.run();
-    let summary = driver.journal().and_then(|journal| report::write(args, &procedure, &journal).map_err(failed));
+    let summary = driver.journal().and_then(|journal| report::write(settings, procedure, &journal).map_err(failed));
     let (exit, message) = match outcome? {
-        Outcome::Complete if args.back => (Exit::Success, driver.finish_rollback()?),
+        // A move is complete without the new features, which close the way back.
+        outcome @ (Outcome::Complete | Outcome::NeedsApproval(StepName::UpgradeFeatures)) if change.is_some() => {
+            (Exit::Success, driver.finish_rolling(outcome)?)
+        }
+        Outcome::Complete if is_back => (Exit::Success, driver.finish_rollback()?),
         // The migration itself is complete, whenever the operator chooses to clean up.
         Outcome::Complete | Outcome::NeedsApproval(StepName::CleanUp) => (Exit::Success, driver.finish()?),
         Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
@@ -231,7 +298,7 @@ fn run(
                 format!("The step {step} needs your approval. {reason}\nTo continue, add: --approve {step}"),
             )
         }
-        Outcome::Irreversible(step) => (Exit::Blocked, end_of_rollback(step)),
+        Outcome::Irreversible(step) => (Exit::Blocked, end_of_rollback(procedure, step)),
     };
     Ok((exit, format!("{}{}\n{message}", settings.outage.text(), summary?)))
 }

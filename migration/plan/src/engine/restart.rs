@@ -136,7 +136,9 @@ impl<W: World> Engine<'_, '_, W> {
             }
         }
         // Only a restart of Kedge undoes a release.
-        let needs_to_rejoin = intent.setup == Setup::KedgeKraft && observed.is_released(id);
+        let gets_kedge =
+            intent.setup == Setup::KedgeKraft || intent.in_handover() == (StepName::FirstVoter, Direction::Back);
+        let needs_to_rejoin = gets_kedge && observed.is_released(id);
         if !node.needs_stop_for(intent.setup) && !needs_to_rejoin {
             return Ok(true);
         }
@@ -149,7 +151,7 @@ impl<W: World> Engine<'_, '_, W> {
             return Ok(false);
         }
         let kedge_leads = observed.cluster.is_none_or(|cluster| cluster.phase < Phase::HandedOver);
-        if intent == (Intent { step: StepName::FirstVoter, setup: Setup::Apache4 })
+        if intent.in_handover() == (StepName::FirstVoter, Direction::Forward)
             && kedge_leads
             && node.process != Process::Stopping
         {
@@ -172,7 +174,7 @@ impl<W: World> Engine<'_, '_, W> {
         let is_new_forward = self.options.direction == Direction::Forward && process != Process::Stopping;
         let check = |world: &mut W| {
             let verdict = world.check_restart(id, has_quorum);
-            if intent == (Intent { step: StepName::OtherVoters, setup: Setup::Apache4 }) {
+            if intent.in_handover() == (StepName::OtherVoters, Direction::Forward) {
                 check_apache_kafka_leads(world)?;
             }
             verdict

@@ -99,6 +99,7 @@ impl Runbook<'_> {
             H::CancelAdoption | H::CancelExport => {
                 self.run("", &format!("{}\nrm -f {bundle}", self.commands.cancel(&offline).for_shell("kedge")));
             }
+            H::Stage => unreachable!("a rolling operation has no runbook"),
             H::PreviewFeatures => {
                 self.say("Preview the upgrade:");
                 self.run("features", &self.commands.upgrade_to_release(EXAMPLE_RELEASE, true).for_shell(FEATURES_TOOL));

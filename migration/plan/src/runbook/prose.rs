@@ -86,6 +86,14 @@ impl Runbook<'_> {
             S::StartKraft => {
                 "**There is no [way back](#go-back-to-zookeeper) once a node has started.** Do not format any directory."
             }
+            S::CheckCluster
+            | S::WriteFiles
+            | S::Restart
+            | S::FirstNode
+            | S::OtherNodes
+            | S::PassiveVoters
+            | S::Take
+            | S::LastVoter => unreachable!("a rolling operation has no runbook"),
         };
         self.say(text);
     }

@@ -42,7 +42,7 @@ fn nodes_and_condition(step: &Step, pace: Pace, direction: Direction) -> (&[Brok
         (StepName::OtherVoters, Direction::Back, _) => (nodes, Some("unless-leader")),
         (_, _, Pace::One) => (&nodes[..1], None),
         (_, _, Pace::Remaining) => (&nodes[1..], None),
-        (_, _, Pace::Rolling | Pace::Together) => (nodes, None),
+        _ => (nodes, None),
     }
 }
 
@@ -147,6 +147,7 @@ impl Runbook<'_> {
             Setup::Apache4 => Program::Apache4,
             Setup::SelfContained => self.program(id, self.procedure.setup_before_clean_up(id)),
             Setup::Original | Setup::Stopped | Setup::Migration | Setup::KedgeKraft => Program::Kedge,
+            Setup::Changed | Setup::Other => unreachable!("a rolling operation has no runbook"),
         }
     }
 }

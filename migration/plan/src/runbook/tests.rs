@@ -208,6 +208,7 @@ fn expected(layout: &Layout<'_>, procedure: &Procedure, deed: Deed, written: &mu
         }
         H::WriteSelfContainedFile if procedure.setup_before_clean_up(id) >= Setup::KedgeKraft => &[],
         H::WriteKraftFile | H::WriteSelfContainedFile => &["--write "],
+        H::Stage => panic!("a plan has no such operation"),
         H::Format => &["storage format"],
         H::CheckOffline => &["offline plan"],
         H::Export => &["offline export"],

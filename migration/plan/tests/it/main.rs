@@ -1,4 +1,5 @@
 //! Tests of the engine against a simulated cluster.
 
+mod rolling;
 mod runs;
 mod simulation;

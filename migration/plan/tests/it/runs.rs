@@ -15,27 +15,27 @@ use kedge_plan::{
 use crate::simulation::{START_TIME, STOP_TIME, Simulation, procedure};
 
 const ROUTES: [Route; 4] = [Route::ApacheBrokers, Route::Combined, Route::Kedge, Route::Offline];
-const FORWARD: Options = Options {
+pub(crate) const FORWARD: Options = Options {
     direction: Direction::Forward,
     until: None,
     restarts_racks: false,
     timeout: Duration::from_secs(600),
     quiet_period: Duration::from_secs(5),
 };
-const BACK: Options = Options { direction: Direction::Back, ..FORWARD };
+pub(crate) const BACK: Options = Options { direction: Direction::Back, ..FORWARD };
 
-fn until(step: StepName) -> Options {
+pub(crate) fn until(step: StepName) -> Options {
     Options { until: Some(step), ..FORWARD }
 }
 
-fn run(plan: &Procedure, options: Options, world: &mut Simulation<'_>) -> Result<Outcome, Failure> {
+pub(crate) fn run(plan: &Procedure, options: Options, world: &mut Simulation<'_>) -> Result<Outcome, Failure> {
     let outcome = Engine::new(plan, options, world).run();
     world.killed_at = None;
     outcome
 }
 
 #[track_caller]
-fn assert_fails(outcome: Result<Outcome, Failure>, words: &str) {
+pub(crate) fn assert_fails(outcome: Result<Outcome, Failure>, words: &str) {
     assert!(matches!(&outcome, Err(Failure::Failed(text)) if text.contains(words)), "{outcome:?}");
 }
 
@@ -52,11 +52,15 @@ fn assert_ends(plan: &Procedure, options: Options, world: &mut Simulation<'_>) {
 }
 
 fn planned_starts(plan: &Procedure) -> usize {
-    if plan.route == Route::Offline { 1 } else { 2 }
+    if plan.is_offline() { 1 } else { 2 }
 }
 
 /// The world after a kill at each moment of a run.
-fn killed<'a>(plan: &'a Procedure, options: Options, world: Simulation<'a>) -> impl Iterator<Item = Simulation<'a>> {
+pub(crate) fn killed<'a>(
+    plan: &'a Procedure,
+    options: Options,
+    world: Simulation<'a>,
+) -> impl Iterator<Item = Simulation<'a>> {
     (world.moments + 1..).map_while(move |moment| {
         let mut world = world.clone();
         world.killed_at = Some(moment);

@@ -53,6 +53,7 @@ pub(crate) struct Host {
     pub stops: usize,
     pub starts: usize,
     is_adopted: bool,
+    is_staged: bool,
     /// Its migration file has the settings of the running broker.
     pub has_saved_settings: bool,
 }
@@ -135,7 +136,11 @@ impl<'a> Simulation<'a> {
             is_never_ready: false,
             dns_cache_time: Duration::ZERO,
         };
-        brokers.iter().for_each(|id| simulation.boot(*id));
+        procedure.nodes.keys().for_each(|id| simulation.boot(*id));
+        if let Some(first) = simulation.voters().first().filter(|_| procedure.rolling.is_some()) {
+            simulation.active = *first;
+            simulation.phase = if simulation.runs_apache_4(*first) { Phase::HandedOver } else { Phase::Final };
+        }
         simulation.now += START_TIME;
         simulation
     }
@@ -171,6 +176,19 @@ impl<'a> Simulation<'a> {
         self.hosts[&id].process.is_some_and(|process| process.setup == setup)
     }
 
+    fn is_apache_4(&self, setup: Setup) -> bool {
+        match setup {
+            Setup::Original | Setup::Changed => {
+                self.procedure.is_move() && (setup == Setup::Changed) == (self.procedure.target == Target::Apache4)
+            }
+            _ => matches!(setup, Setup::Apache4 | Setup::SelfContained),
+        }
+    }
+
+    fn runs_apache_4(&self, id: i32) -> bool {
+        self.hosts[&id].process.is_some_and(|process| self.is_apache_4(process.setup))
+    }
+
     fn can_do_without(&self, id: i32, counts: impl Fn(i32) -> bool) -> bool {
         let has_enough =
             |members: &[i32]| members.iter().filter(|it| **it != id && counts(**it)).count() >= MIN_INSYNC_REPLICAS;
@@ -198,15 +216,12 @@ impl<'a> Simulation<'a> {
             return;
         }
         assert!(
-            self.procedure.route == Route::Offline || self.can_do_without(id, |it| self.is_in_sync(it)),
+            self.procedure.is_offline() || self.can_do_without(id, |it| self.is_in_sync(it)),
             "node {id} is needed"
         );
         if self.active == id && self.phase == Phase::HandedOver {
-            self.active = self
-                .voters()
-                .into_iter()
-                .find(|it| *it != id && (self.runs(*it, Setup::Apache4) || self.runs(*it, Setup::SelfContained)))
-                .expect("no voter can lead");
+            self.active =
+                self.voters().into_iter().find(|it| *it != id && self.runs_apache_4(*it)).expect("no voter can lead");
         }
         self.host(id).process.as_mut().unwrap().exits_at = Some(self.now + STOP_TIME);
         self.host(id).stops += 1;
@@ -214,7 +229,26 @@ impl<'a> Simulation<'a> {
     }
 
     fn start(&mut self, id: i32, setup: Setup) {
-        let is_allowed = match (setup, self.procedure.route) {
+        let is_allowed =
+            self.procedure.route.map_or_else(|| self.may_roll(id, setup), |route| self.may_run(id, setup, route));
+        assert!(is_allowed, "node {id} cannot run {setup:?} in {:?}", self.phase);
+        assert!(self.hosts[&id].process.is_none() || self.runs(id, setup), "node {id} still runs");
+        self.host(id).configured = setup;
+        if self.hosts[&id].process.is_none() {
+            let is_kedge = !self.is_apache_4(setup);
+            self.released.take_if(|released| *released == id && is_kedge);
+            self.boot(id);
+            self.host(id).starts += usize::from(self.hosts[&id].process.is_some());
+        }
+    }
+
+    fn may_roll(&self, id: i32, setup: Setup) -> bool {
+        let is_free = !self.voters().contains(&id) || self.released == Some(id) || self.phase == Phase::HandedOver;
+        self.hosts[&id].is_staged && if self.is_apache_4(setup) { is_free } else { !self.is_upgraded }
+    }
+
+    fn may_run(&self, id: i32, setup: Setup, route: Route) -> bool {
+        match (setup, route) {
             (Setup::Original, _) => self.phase == Phase::ZooKeeper && !self.is_prepared && !self.is_exported,
             (Setup::Apache4, Route::Offline) => self.hosts.values().all(|host| host.is_adopted),
             (Setup::Apache4, _) if self.voters().contains(&id) => {
@@ -224,21 +258,14 @@ impl<'a> Simulation<'a> {
             (Setup::Apache4 | Setup::KedgeKraft, _) => self.phase >= Phase::Final,
             (Setup::SelfContained, route) => self.is_upgraded || route == Route::Offline,
             (Setup::Stopped | Setup::Migration, _) => true,
-        };
-        assert!(is_allowed, "node {id} cannot run {setup:?} in {:?}", self.phase);
-        assert!(self.hosts[&id].process.is_none() || self.runs(id, setup), "node {id} still runs");
-        self.host(id).configured = setup;
-        if self.hosts[&id].process.is_none() {
-            self.released.take_if(|released| *released == id && setup == Setup::KedgeKraft);
-            self.boot(id);
-            self.host(id).starts += usize::from(self.hosts[&id].process.is_some());
+            (Setup::Changed | Setup::Other, _) => false,
         }
     }
 
     fn apply(&mut self, operation: Operation) {
         use ClusterOperation as C;
         let all_have = |setup| self.hosts.values().all(|host| host.configured == setup);
-        let apache_voters: Vec<i32> = self.voters().into_iter().filter(|id| self.runs(*id, Setup::Apache4)).collect();
+        let apache_voters: Vec<i32> = self.voters().into_iter().filter(|id| self.runs_apache_4(*id)).collect();
         match operation {
             Operation::Cluster(it @ (C::Prepare | C::Dismiss)) => {
                 assert!(self.phase == Phase::ZooKeeper && all_have(Setup::Migration));
@@ -247,7 +274,7 @@ impl<'a> Simulation<'a> {
             Operation::Cluster(it @ (C::Start | C::Rollback)) => {
                 assert_eq!(self.phase, if it == C::Start { Phase::ZooKeeper } else { Phase::Dual });
                 assert!(all_have(Setup::Migration));
-                assert_eq!(self.is_prepared, self.procedure.route == Route::Combined);
+                assert_eq!(self.is_prepared, self.procedure.route == Some(Route::Combined));
                 (self.phase, self.active) =
                     if it == C::Start { (Phase::Dual, self.voters()[0]) } else { (Phase::ZooKeeper, 1) };
             }
@@ -287,9 +314,10 @@ impl<'a> Simulation<'a> {
                 self.is_exported = self.hosts.values().any(|host| host.is_adopted);
             }
             Operation::Host(_, HostOperation::UpgradeFeatures) => {
-                assert!(all_have(Setup::Apache4));
+                assert!(all_have(Setup::Apache4) || all_have(Setup::Changed));
                 self.is_upgraded = true;
             }
+            Operation::Host(id, HostOperation::Stage) => self.host(id).is_staged = true,
             Operation::Host(_, HostOperation::BackUp) => assert!(!self.is_upgraded),
             _ => {}
         }
@@ -363,10 +391,13 @@ impl World for Simulation<'_> {
 
     fn cluster(&mut self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
         assert!(has_quorum || self.phase == Phase::ZooKeeper);
-        if has_quorum && self.voters().iter().filter(|id| self.seems_in_sync(**id)).count() < 2 {
+        if has_quorum
+            && self.procedure.voters().next().is_some()
+            && self.voters().iter().filter(|id| self.seems_in_sync(**id)).count() < 2
+        {
             return Err(Failure::NotYet("no leader".to_owned()));
         }
-        let released_voter = self.released.filter(|id| !self.runs(*id, Setup::Apache4));
+        let released_voter = self.released.filter(|id| !self.runs_apache_4(*id));
         Ok(ClusterStatus {
             phase: self.phase,
             active_controller: Some(self.active),

@@ -22,13 +22,14 @@ use kedge_migration::{
 };
 use kedge_plan::{procedure::Procedure, state::ClusterStatus, steps::Phase, world::Failure};
 
-use super::failed;
+use super::{failed, topology};
 
 pub(super) struct Cluster<'a> {
     procedure: &'a Procedure,
     pub places: Places,
     pub brokers: Vec<String>,
-    zookeeper: Ensemble,
+    /// A rolling operation asks the brokers instead, and so needs no login for it.
+    zookeeper: Option<Ensemble>,
 }
 
 fn phase_of(status: &MigrationStatus) -> Phase {
@@ -51,9 +52,12 @@ fn has_been(status: &MigrationStatus, phase: MigrationPhase) -> bool {
 
 impl<'a> Cluster<'a> {
     pub(super) fn new(procedure: &'a Procedure, logins: &LoginArgs) -> Result<Cluster<'a>, ToolError> {
-        let mut places = Places::read(procedure.paths.from.as_deref().map(Path::new), logins)?;
+        Cluster::at(procedure, Places::read(procedure.paths.from.as_deref().map(Path::new), logins)?)
+    }
+
+    pub(super) fn at(procedure: &'a Procedure, mut places: Places) -> Result<Cluster<'a>, ToolError> {
         places.controllers = procedure.voters().map(|(_, address)| address.to_owned()).collect();
-        let zookeeper = places.ensemble(&procedure.zookeeper)?;
+        let zookeeper = procedure.rolling.is_none().then(|| places.ensemble(&procedure.zookeeper)).transpose()?;
         let brokers = procedure.nodes.values().filter_map(|node| node.broker_address.clone()).collect();
         Ok(Cluster { procedure, places, brokers, zookeeper })
     }
@@ -75,6 +79,9 @@ impl<'a> Cluster<'a> {
             )));
         }
         match broker_ids.find(|id| !self.procedure.nodes.contains_key(id)) {
+            Some(id) if self.procedure.rolling.is_some() => Err(failed(format!(
+                "Broker {id} has joined since the operation began. Stop it until the operation is complete or taken back."
+            ))),
             Some(id) => Err(failed(format!(
                 "Broker {id} is not in the plan. Remove it from the cluster, or write the plan again."
             ))),
@@ -141,7 +148,12 @@ impl<'a> Cluster<'a> {
     }
 
     async fn status_on_zookeeper(&self) -> Result<ClusterStatus, Failure> {
-        let summary = tree::read_brokers(&self.zookeeper, ZOOKEEPER_TIMEOUT)
+        let Some(zookeeper) = &self.zookeeper else {
+            let brokers = topology::brokers(&self.places, &self.brokers).await.map_err(|error| self.not_yet(error))?;
+            self.check_identity(&brokers.cluster_id, brokers.nodes.keys())?;
+            return Ok(ClusterStatus { active_controller: brokers.controller_id, ..ClusterStatus::default() });
+        };
+        let summary = tree::read_brokers(zookeeper, ZOOKEEPER_TIMEOUT)
             .await
             .map_err(|error| Failure::NotYet(error.to_string()))?;
         self.check_identity(summary.cluster_id.as_deref().unwrap_or("without an ID"), summary.brokers.keys())?;
@@ -177,7 +189,8 @@ impl<'a> Cluster<'a> {
         has_quorum: bool,
         accepts_downtime: bool,
     ) -> Result<Option<BTreeSet<BrokerId>>, Failure> {
-        let facts = self.node_facts(id, has_quorum).await?;
+        // The cluster of a rolling operation may have got a quorum since that began. The brokers are asked for it then.
+        let facts = self.node_facts(id, has_quorum || self.procedure.rolling.is_some()).await?;
         let Some(verdict) = facts.verdict(accepts_downtime) else { return Ok(None) };
         if !verdict.is_safe {
             let text = safe_to_restart::screen(&verdict).trim_end().to_owned();

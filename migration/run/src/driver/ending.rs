@@ -8,7 +8,6 @@ use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
 use kedge_migration::canary;
 use kedge_plan::{
     commands::CommandLine,
-    routes::Route,
     state::is_finished,
     steps::{Setup, StepName},
     world::{Failure, World as _},
@@ -51,7 +50,7 @@ impl Driver<'_> {
     }
 
     /// What remains does no harm, so a missing permission is only a warning.
-    fn try_to_delete(&mut self, line: CommandLine, what: &str) -> Result<(), Failure> {
+    pub(super) fn try_to_delete(&mut self, line: CommandLine, what: &str) -> Result<(), Failure> {
         let output = self.kedge(&line.arguments())?;
         if output.code != Some(0) {
             self.warn(&format!("delete {what} yourself"), output.text());
@@ -93,7 +92,7 @@ impl Driver<'_> {
     }
 
     fn delete_bundles(&mut self) -> Result<(), Failure> {
-        let ids = self.procedure.node_ids().into_iter().filter(|_| self.procedure.route == Route::Offline);
+        let ids = self.procedure.node_ids().into_iter().filter(|_| self.procedure.is_offline());
         ids.collect::<Vec<_>>().into_iter().try_for_each(|id| self.task(id, Task::DeleteBundle).map(drop))
     }
 

@@ -14,7 +14,7 @@ use kedge_report::{format::span, view::wrapped};
 use super::{Driver, commands, outage::trouble};
 use crate::protocol::Task;
 
-const WATCH: &str = "Compare its clients' errors and latency, its log and its metrics with those of the other brokers. docs/monitoring.md \
+const WATCH: &str = "Compare its clients' errors and latency, its log and its metrics with those of the other nodes. docs/monitoring.md \
     lists the metrics.";
 
 impl Driver<'_> {
@@ -22,7 +22,7 @@ impl Driver<'_> {
     pub(super) fn evidence(&mut self, step: StepName) -> String {
         let mut parts = vec![self.programs(), self.canary_figures()];
         match step {
-            StepName::OtherBrokers => parts.push(Ok(wrapped("watch    ", WATCH))),
+            StepName::OtherBrokers | StepName::OtherNodes => parts.push(Ok(wrapped("watch    ", WATCH))),
             StepName::KraftBrokers | StepName::Finalize => parts.extend([self.time_in_state(), self.comparison()]),
             StepName::UpgradeFeatures => parts.push(self.coming_features()),
             StepName::CleanUp => parts.push(self.coming_clean_up()),

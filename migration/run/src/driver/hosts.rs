@@ -9,7 +9,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_uuid;
 use kedge_plan::{procedure::Procedure, world::Failure};
 
-use super::failed;
+use super::{Settings, failed};
 use crate::{
     hosts::{Assignments, Hosts},
     inventory::{self, Host, InventoryError},
@@ -29,12 +29,14 @@ pub fn complete_procedure(plan_dir: &Path, procedure: &mut Procedure) -> Result<
     Ok(())
 }
 
-pub(super) fn open(plan_dir: &Path, procedure: &Procedure, timeout: Duration) -> Result<Box<dyn Hosts>, Failure> {
+pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn Hosts>, Failure> {
+    let plan_dir = &settings.plan_dir;
     let path = plan_dir.join(INVENTORY_FILE);
     let file = read_properties(&path).map_err(failed)?;
     let invalid = |error: InventoryError| failed(in_file(&path)(error));
-    let assign = |hosts: BTreeMap<BrokerId, Host>| assignments(plan_dir, procedure, hosts).map_err(failed);
-    let timeout = timeout.max(REQUEST_TIMEOUT_MIN);
+    let assign =
+        |hosts: BTreeMap<BrokerId, Host>| assignments(plan_dir, procedure, hosts, &settings.new_values).map_err(failed);
+    let timeout = settings.options.timeout.max(REQUEST_TIMEOUT_MIN);
     Ok(match kubernetes::inventory::read(&file, procedure).map_err(invalid)? {
         Some(pods) => Box::new(StatefulSet::open(procedure, pods, random_uuid().to_string(), timeout, assign)?),
         None => {
@@ -48,6 +50,7 @@ fn assignments(
     plan_dir: &Path,
     procedure: &Procedure,
     hosts: BTreeMap<BrokerId, Host>,
+    new_values: &BTreeMap<String, String>,
 ) -> Result<Assignments, ToolError> {
     let planned_secret = format!("{}/{SECRET_FILE}", procedure.paths.plan);
     let secret_path = plan_dir.join(SECRET_FILE);
@@ -67,11 +70,16 @@ fn assignments(
             cluster_id: procedure.cluster_id.clone(),
             zookeeper: procedure.zookeeper.clone(),
             route: procedure.route,
+            rolling: procedure.rolling.is_some().then(|| Box::new(procedure.clone())),
             node_id,
             node,
             host,
             setups: procedure.setups(node_id).collect(),
-            settings: file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            settings: file
+                .iter()
+                .map(|(key, value)| (key.to_owned(), value.to_owned()))
+                .chain(new_values.clone())
+                .collect(),
             secret_file: secret.map(|text| (planned_secret.clone(), text)),
         };
         assignments.insert(node_id, assignment);

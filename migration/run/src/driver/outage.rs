@@ -21,6 +21,7 @@ pub fn trouble(procedure: &Procedure, id: BrokerId, status: &NodeStatus) -> Opti
     let node = &procedure.nodes[&id];
     Some(match status.process {
         Process::Stopping => format!("is being stopped. Once it has exited, it {STAYS_STOPPED}"),
+        Process::Running(Setup::Other, _) => "may run with other settings or another program than it should".to_owned(),
         Process::Running(setup, _) if setup != status.setup() => {
             "runs another program or file than it should".to_owned()
         }

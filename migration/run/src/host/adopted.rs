@@ -190,6 +190,10 @@ impl Driver for Adopted {
         }
     }
 
+    fn allow_start(&self, launch: &Launch) -> Result<(), HostError> {
+        self.unit.iter().try_for_each(|unit| unit.allow_start(launch))
+    }
+
     fn start(&self, launch: &Launch) -> Result<(), HostError> {
         let record = self.read()?;
         let has_own_command = record.original.as_ref().is_some_and(|original| !original.is_started_by_unit);

@@ -1,6 +1,11 @@
 //! Changes of files that are atomic, and survive a power loss.
 
-use std::{fs, io, os::unix::fs::MetadataExt as _, path::Path};
+use std::{
+    fs,
+    io::{self, Write as _},
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _, fchown},
+    path::Path,
+};
 
 pub use kedge_files::Access;
 use kedge_files::{FileError, Temporary};
@@ -30,6 +35,30 @@ pub(super) fn create_dir(dir: &Path) -> Result<(), HostError> {
 pub fn replace_file(path: &Path, content: impl AsRef<[u8]>, access: Access) -> Result<(), HostError> {
     create_dir(path.parent().expect("the path is absolute"))?;
     kedge_files::replace_with_access(path, content.as_ref(), access, Temporary::Unique).map_err(at(path))
+}
+
+/// Replaces a file that is not Kedge's own, or that is a program. It gets the owner and the ACL of the file `like`.
+pub(super) fn replace_with_mode(path: &Path, content: &[u8], mode: u32, like: Option<&Path>) -> Result<(), HostError> {
+    const ACL: &str = "system.posix_acl_access";
+    let write = || -> io::Result<()> {
+        let mut file = tempfile::NamedTempFile::new_in(kedge_files::parent(path))?;
+        if let Some(like) = like {
+            let former = like.symlink_metadata()?;
+            // Only root can give a file away. Another user then owns it, who could replace it anyway.
+            let owner = Some(former.uid()).filter(|_| rustix::process::geteuid().is_root());
+            fchown(&file, owner, Some(former.gid()))?;
+            let mut acl = [0_u8; 4096];
+            if let Ok(length) = rustix::fs::lgetxattr(like, ACL, &mut acl[..]) {
+                rustix::fs::fsetxattr(&file, ACL, &acl[..length], rustix::fs::XattrFlags::empty())?;
+            }
+        }
+        file.as_file().set_permissions(fs::Permissions::from_mode(mode))?;
+        file.write_all(content)?;
+        file.as_file().sync_all()?;
+        file.persist(path)?;
+        sync_parent(path)
+    };
+    write().map_err(HostError::at(path))
 }
 
 pub fn remove_file(path: &Path) -> Result<(), HostError> {

@@ -7,6 +7,8 @@ use std::{
 
 use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, SELF_CONTAINED_FILE};
 use kedge_plan::{
+    rolling::NodeSurvey,
+    routes::Route,
     state::{Intent, NodeStatus, Process},
     steps::Setup,
     world::Action,
@@ -20,7 +22,9 @@ use super::{
     hook::Hook,
     leftovers,
     process::NodeProcess,
-    refuse, script,
+    refuse,
+    rolling::{self, RollingNode},
+    script,
     service::Driver,
     service_user,
     store::{Store, Stored},
@@ -39,11 +43,14 @@ pub(super) struct Node {
 
 fn open_driver(assignment: &Assignment) -> Result<Box<dyn Driver>, HostError> {
     Ok(match &assignment.host.service {
-        Service::Systemd { unit } if !assignment.node.is_broker() => Box::new(Systemd::open(unit, Owner::Controller)?),
+        Service::Systemd { unit } if assignment.node.is_new() => Box::new(Systemd::open(unit, Owner::Controller)?),
         Service::Systemd { unit } => match Adopted::open(assignment, unit)? {
             Some(adopted) => Box::new(adopted),
             None => Box::new(Systemd::open(unit, Owner::Broker)?),
         },
+        Service::Docker { .. } if assignment.rolling.is_some() => {
+            return refuse("rolling operations are not available for containers");
+        }
         Service::Docker { .. } => Box::new(Docker::open(assignment)?),
         Service::Hook { program } => Box::new(Hook { program: program.clone(), node_id: assignment.node_id }),
         Service::Pod => return refuse("a pod has no service of its own"),
@@ -54,7 +61,10 @@ impl Node {
     pub(super) fn open(assignment: Assignment) -> Result<Node, HostError> {
         let node = Node { driver: open_driver(&assignment)?, store: Store::open(&assignment)?, assignment };
         if let Some(script) = node.driver.status()?.script
-            && (!script.starts_with(node.assignment.node_dir()) || node.store.read()?.intent.is_none())
+            && (!script.starts_with(node.assignment.node_dir())
+                || (node.rolling().is_none()
+                    && node.store.read()?.intent.is_none()
+                    && node.store.read_latest()?.is_none()))
         {
             return refuse(format!(
                 "its service starts {}, of which this plan has no record; check host and directory in the inventory",
@@ -62,6 +72,38 @@ impl Node {
             ));
         }
         Ok(node)
+    }
+
+    /// None in a migration.
+    fn rolling(&self) -> Option<RollingNode<'_>> {
+        let Node { assignment, driver, store } = self;
+        Some(RollingNode { assignment, change: assignment.change()?, driver: driver.as_ref(), store })
+    }
+
+    pub(super) fn survey(&self) -> Result<NodeSurvey, HostError> {
+        self.rolling().map_or_else(|| refuse("a migration has no survey"), |node| node.survey())
+    }
+
+    /// A migration and a rolling operation share the lock, but each knows only its own intents.
+    fn check_is_not_shared(&self, stored: &Stored, script: Option<&Path>) -> Result<(), HostError> {
+        if self.rolling().is_some() {
+            return match self.store.read_migration()?.is_some_and(|migration| migration.is_restarting) {
+                true => refuse("kedge migrate run has not finished its restart. Repeat that command first"),
+                false => Ok(()),
+            };
+        }
+        let is_replaced = stored.setup() != Setup::SelfContained
+            && script.is_some()
+            && script == script::path(&self.assignment, Setup::Changed).as_deref();
+        match self.store.read_latest()? {
+            Some(Stored { is_restarting: true, rolling: Some(other), .. }) => {
+                refuse(format!("{} has not finished its restart. Repeat that command first", other.procedure.purpose()))
+            }
+            Some(_) if is_replaced => {
+                refuse("kedge rolling has given it another start script, so this plan has ended. See docs/rolling.md")
+            }
+            _ => Ok(()),
+        }
     }
 
     fn script_text(&self, setup: Setup) -> Result<Option<String>, HostError> {
@@ -89,13 +131,20 @@ impl Node {
     pub(super) fn inspect(&self) -> Result<NodeStatus, HostError> {
         let stored = self.store.read()?;
         let service = self.driver.status()?;
-        let process = match NodeProcess::find(&service.pids)? {
-            Some(process) if stored.stopping == Some(process.id()) => Process::Stopping,
-            Some(process) => Process::Running(self.setup_of(&process, stored.setup())?, process.id()),
-            None if service.is_changing || !service.pids.is_empty() => Process::Changing,
-            None => Process::None,
+        self.check_is_not_shared(&stored, service.script.as_deref())?;
+        let is_configured = match self.rolling() {
+            Some(node) => node.is_configured(&stored, &service)?,
+            None => service.script == script::path(&self.assignment, stored.setup()),
         };
-        let is_configured = service.script == script::path(&self.assignment, stored.setup());
+        let process = match (NodeProcess::find(&service.pids)?, self.rolling()) {
+            (Some(process), _) if stored.stopping == Some(process.id()) => Process::Stopping,
+            (Some(process), Some(node)) => {
+                Process::Running(node.setup_of(&stored, &process, is_configured), process.id())
+            }
+            (Some(process), None) => Process::Running(self.setup_of(&process, stored.setup())?, process.id()),
+            (None, _) if service.is_changing || !service.pids.is_empty() => Process::Changing,
+            (None, _) => Process::None,
+        };
         Ok(NodeStatus { intent: stored.intent, is_restarting: stored.is_restarting, is_configured, process })
     }
 
@@ -105,11 +154,13 @@ impl Node {
 
     /// It is read from the original process for as long as that is meant to run.
     fn launch(&self) -> Result<Launch, HostError> {
-        if !self.assignment.node.is_broker() {
+        if self.assignment.node.is_new() {
             return service_user::new_controller(&self.assignment);
         }
         let stored = self.store.read()?;
-        match (self.process()?, stored.is_untouched(), stored.launch) {
+        match (self.process()?, stored.is_untouched(), stored.launch.clone()) {
+            // In a rolling operation, a node that has gone back may run with another file or script than at first.
+            (_, _, Some(launch)) if self.rolling().is_some() && stored.intent.is_some() => Ok(launch),
             (Some(process), true, _) => self.driver.launch(&process),
             (_, _, Some(launch)) => Ok(launch),
             (_, _, None) => refuse("its service has no running broker. Start the broker, or check the inventory"),
@@ -144,12 +195,14 @@ impl Node {
 
     /// The file with which the node runs, unless that is the original one.
     fn current_file(&self, setup: Setup) -> Result<Option<PathBuf>, HostError> {
+        if self.rolling().is_some() {
+            return Ok(self.process()?.and_then(|process| process.properties_file()));
+        }
         let Some(process) = self.process()?.filter(|_| setup >= Setup::Migration) else { return Ok(None) };
         Ok(process.command_line.file.clone().filter(|_| self.setup_of(&process, setup).is_ok_and(|it| it == setup)))
     }
 
-    fn begin(&self, intent: Intent, stopping: Option<NodeProcess>) -> Result<Launch, HostError> {
-        let launch = self.launch()?;
+    fn write_script(&self, intent: Intent, launch: &Launch) -> Result<(), HostError> {
         let former = self.store.read()?.setup();
         // The operator may have corrected a script after a failed start.
         let is_new = former != intent.setup && former != Setup::SelfContained;
@@ -158,7 +211,16 @@ impl Node {
                 .script_text(former)?
                 .map(|text| Ok::<_, HostError>((text, self.current_file(former)?)))
                 .transpose()?;
-            script::write(&self.assignment, &launch, intent.setup, current)?;
+            script::write(&self.assignment, launch, intent.setup, current)?;
+        }
+        Ok(())
+    }
+
+    fn begin(&self, intent: Intent, stopping: Option<NodeProcess>) -> Result<Launch, HostError> {
+        let launch = self.launch()?;
+        if self.rolling().is_none() {
+            self.store.forget_rolling()?;
+            self.write_script(intent, &launch)?;
         }
         let dependents = self.driver.unit().map(Systemd::dependents).transpose()?.unwrap_or_default();
         self.store.update(|stored| {
@@ -171,17 +233,21 @@ impl Node {
         Ok(launch)
     }
 
+    fn configure(&self, setup: Setup, launch: &Launch) -> Result<(), HostError> {
+        match self.driver.unit() {
+            Some(unit) if setup == Setup::SelfContained => unit.remove_zookeeper(&self.assignment.zookeeper)?,
+            Some(unit) => unit.restore_zookeeper()?,
+            None => {}
+        }
+        self.driver.configure(script::path(&self.assignment, setup).as_deref(), launch)
+    }
+
     fn start(&self, intent: Intent) -> Result<(), HostError> {
         if self.inspect()?.needs_stop_for(intent.setup) {
             return refuse("something else has started its service again");
         }
         let launch = self.begin(intent, None)?;
-        match self.driver.unit() {
-            Some(unit) if intent.setup == Setup::SelfContained => unit.remove_zookeeper(&self.assignment.zookeeper)?,
-            Some(unit) => unit.restore_zookeeper()?,
-            None => {}
-        }
-        self.driver.configure(script::path(&self.assignment, intent.setup).as_deref(), &launch)?;
+        self.rolling().map_or_else(|| self.configure(intent.setup, &launch), |node| node.apply(&launch))?;
         let status = self.inspect()?;
         if !status.is_configured {
             return refuse("its service has not taken the new start command");
@@ -195,6 +261,9 @@ impl Node {
     pub(super) fn perform(&self, task: Task) -> Result<TaskOutput, HostError> {
         let setup = self.store.read()?.setup();
         let mut job = Job::new(self.assignment.clone(), self.launch()?, setup, task);
+        if self.rolling().is_some() && matches!(job.task, Task::Check(_) | Task::Stage(_)) {
+            job.launch.properties_file = Some(rolling::real_file(&job.launch)?);
+        }
         if let Task::Check(check) = job.task {
             return self.check(check, job);
         }
@@ -204,15 +273,24 @@ impl Node {
             create_dir_for(&job.launch, Path::new(dir))?;
         }
         job.current_file = self.current_file(setup)?;
-        self.driver.perform(job)
+        let staged = matches!(job.task, Task::Stage(_)).then(|| job.launch.clone());
+        let output = self.driver.perform(job)?;
+        self.rolling().zip(staged).map_or(Ok(()), |(node, launch)| node.stage(&launch))?;
+        Ok(output)
     }
 
     /// `--back` restores a service that has worked, so nothing about that service refuses it.
     fn check(&self, check: Check, mut job: Job) -> Result<TaskOutput, HostError> {
         let unit = self.driver.unit().filter(|_| !check.is_going_back);
         let is_untouched = self.store.read()?.is_untouched();
-        unit.iter().try_for_each(|unit| unit.check_restart(is_untouched, self.assignment.route))?;
-        let boot_warnings = if check.is_going_back { Vec::new() } else { self.driver.boot_warnings(&job.launch)? };
+        unit.iter()
+            .try_for_each(|unit| unit.check_restart(is_untouched, self.assignment.route == Some(Route::Offline)))?;
+        let launch = job.launch.clone();
+        let boot_warnings = if check.is_going_back || self.rolling().is_some() {
+            Vec::new()
+        } else {
+            self.driver.boot_warnings(&job.launch)?
+        };
         job.anchor = self.assignment.files_dir().ancestors().find_map(anchor);
         let mut output = match unit {
             Some(unit) => unit.perform_check(job)?,
@@ -220,10 +298,16 @@ impl Node {
         };
         let notes = std::mem::take(&mut output.service.notes);
         output.service = self.driver.view();
+        if let Some(node) = self.rolling().filter(|_| !check.is_going_back) {
+            node.review(&launch, &mut output.service)?;
+        }
         output.service.changed_files.push(self.assignment.node_dir().join(""));
         output.service.notes.extend(notes);
         output.warnings.extend(boot_warnings);
-        unit.iter().try_for_each(|unit| unit.review(&self.assignment.zookeeper, &mut output))?;
+        unit.iter().try_for_each(|unit| unit.review(&mut output))?;
+        if let Some(unit) = unit.filter(|_| self.rolling().is_none()) {
+            unit.warn_of_zookeeper(&self.assignment.zookeeper, &mut output.warnings)?;
+        }
         Ok(output)
     }
 

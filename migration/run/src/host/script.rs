@@ -98,8 +98,11 @@ pub fn has_broker_jar(dir: &Path) -> bool {
 
 /// The version of an installation. Its start script is not asked, because an edited one may claim the running broker's JMX port.
 pub fn installed_version(home: &Path) -> Option<(u8, u8)> {
-    let mut jars = ["libs", "share/java/kafka"].iter().flat_map(|dir| broker_jars(&home.join(dir)));
-    jars.find_map(|name| parse_apache_version(name.split_once('-')?.1))
+    ["libs", "share/java/kafka"].iter().find_map(|dir| version_of_libraries(&home.join(dir)))
+}
+
+pub(super) fn version_of_libraries(dir: &Path) -> Option<(u8, u8)> {
+    broker_jars(dir).find_map(|name| parse_apache_version(name.split_once('-')?.1))
 }
 
 /// The installation's own Log4j 2 file, into which the former levels are merged.
@@ -152,7 +155,10 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
         let url = |path: &Path| format!("file:{}", path.display()).replace(' ', "%20");
         let levels = assignment.node_dir().join(LOG_LEVELS_FILE);
         let option = base.map(|base| format!("-Dlog4j2.configurationFile={},{}", url(&base), url(&levels)));
-        variables.insert(log4j::VARIABLE.to_owned(), option.unwrap_or_default());
+        // A node that has run Apache Kafka 4 before may have its own file for Log4j 2.
+        if !variables.get(log4j::VARIABLE).is_some_and(|options| options.contains("-Dlog4j2.")) {
+            variables.insert(log4j::VARIABLE.to_owned(), option.unwrap_or_default());
+        }
         // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
         let present = variables.get(LOG_FILES_DIR_VARIABLE).cloned();
         variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file(LOGS_DIR)));
@@ -166,10 +172,33 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
 }
 
 pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> String {
-    let mut text = format!("# Starts node {}. Written by kedge migrate run.\n", assignment.node_id);
     if setup == Setup::Stopped {
-        return text + "echo 'This broker is stopped for its conversion to KRaft. Continue with kedge migrate run.'\n";
+        let message = "This broker is stopped for its conversion to KRaft. Continue with kedge migrate run.";
+        return format!("{}echo '{message}'\n", header(assignment));
     }
+    let command = runs_kedge(assignment, setup).then(|| "server".to_owned());
+    let arguments: Vec<String> = command.into_iter().chain([assignment.file(file_name(setup))]).collect();
+    text_with(assignment, launch, setup, &assignment.host.kedge, &arguments)
+}
+
+fn header(assignment: &Assignment) -> String {
+    let command = if assignment.rolling.is_some() { "rolling" } else { "migrate run" };
+    format!("# Starts node {}. Written by kedge {command}.\n", assignment.node_id)
+}
+
+/// The script of a rolling operation. It starts this binary of Kedge, or else Apache Kafka 4.
+pub(super) fn with_command(
+    assignment: &Assignment,
+    launch: &Launch,
+    kedge: Option<&Path>,
+    arguments: &[String],
+) -> String {
+    let setup = if kedge.is_some() { Setup::KedgeKraft } else { Setup::Apache4 };
+    text_with(assignment, launch, setup, kedge.unwrap_or(&assignment.host.kedge), arguments)
+}
+
+fn text_with(assignment: &Assignment, launch: &Launch, setup: Setup, kedge: &Path, arguments: &[String]) -> String {
+    let mut text = header(assignment);
     let word = |path: &Path| quoted(&path.to_string_lossy());
     text += &exports(&environment(assignment, launch, setup));
     if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) && !launch.environment.contains_key("LOG_DIR") {
@@ -184,11 +213,11 @@ pub(super) fn text(assignment: &Assignment, launch: &Launch, setup: Setup) -> St
             "\"$script\"".to_owned()
         }
         Some(home) => word(&apache_script(home, "kafka-server-start")),
-        None => format!("{} server", word(&assignment.host.kedge)),
+        None => word(kedge),
     };
-    let file = quoted(&assignment.file(file_name(setup)));
+    let arguments = arguments.iter().map(|it| quoted(it)).collect::<Vec<_>>().join(" ");
     text + &format!(
-        "# The metadata log contains credentials.\numask g-w,o-rwx\ncd {} || exit\nexec {program} {file}\n",
+        "# The metadata log contains credentials.\numask g-w,o-rwx\ncd {} || exit\nexec {program} {arguments}\n",
         word(&launch.working_dir)
     )
 }
@@ -198,7 +227,7 @@ pub fn file_name(setup: Setup) -> &'static str {
     match setup {
         Setup::SelfContained => SELF_CONTAINED_FILE,
         Setup::KedgeKraft | Setup::Apache4 => KRAFT_FILE,
-        Setup::Original | Setup::Stopped | Setup::Migration => MIGRATION_FILE,
+        Setup::Original | Setup::Stopped | Setup::Migration | Setup::Changed | Setup::Other => MIGRATION_FILE,
     }
 }
 
@@ -210,6 +239,15 @@ fn find_file(text: &str, file: &Path) -> Option<std::ops::Range<usize>> {
         let end = start + word.len();
         text[end..].chars().next().is_none_or(char::is_whitespace).then_some(start..end)
     })
+}
+
+/// The script with another path in its last command. None if that does not have the `present` one.
+pub(super) fn with_word_replaced(text: &str, present: &Path, new: &Path) -> Option<String> {
+    let mut edited = text.to_owned();
+    if present != new {
+        edited.replace_range(find_file(text, present)?, &quoted(&new.to_string_lossy()));
+    }
+    starts_with_file(&edited, new).then_some(edited)
 }
 
 pub(super) fn starts_with_file(text: &str, file: &Path) -> bool {
@@ -253,11 +291,22 @@ pub(super) fn write(
         Some((text, file)) => self_contained(assignment, launch, text, file)?,
         None => text(assignment, launch, setup),
     };
-    if setup == Setup::Apache4 && !launch.log_levels.is_empty() {
+    let path = path(assignment, setup).expect("it is not the original setup");
+    write_text(assignment, launch, &path, &text, setup == Setup::Apache4)
+}
+
+pub(super) fn write_text(
+    assignment: &Assignment,
+    launch: &Launch,
+    path: &Path,
+    text: &str,
+    needs_log_levels: bool,
+) -> Result<(), HostError> {
+    if needs_log_levels && !launch.log_levels.is_empty() {
         let path = assignment.node_dir().join(LOG_LEVELS_FILE);
         replace_file(&path, log_levels::for_apache_4(&launch.log_levels), Access::Everyone)?;
     }
-    replace_file(&path(assignment, setup).expect("it is not the original setup"), text, Access::User(launch.uid))
+    replace_file(path, text, Access::User(launch.uid))
 }
 
 #[cfg(test)]
@@ -291,6 +340,7 @@ mod tests {
             settings: BTreeMap::new(),
             secret_file: None,
             route: plan.route,
+            rolling: None,
             plan_id: plan.id,
             cluster_id: plan.cluster_id,
             zookeeper: plan.zookeeper,

@@ -26,6 +26,14 @@ pub(super) trait Driver {
     fn stop(&self) -> Result<(), HostError>;
     /// Makes the service start this script from now on, also after a reboot. None restores the original.
     fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError>;
+    /// Ends what [`Driver::stop`] has done to keep the service from starting, and leaves its command as it is.
+    fn allow_start(&self, _: &Launch) -> Result<(), HostError> {
+        Ok(())
+    }
+    /// Refuses a service in which [`Driver::configure`] would overwrite a command of the operator's.
+    fn check_can_configure(&self) -> Result<(), HostError> {
+        self.unit().map_or(Ok(()), Systemd::check_owns_file)
+    }
     /// Called only when the service has no process.
     fn start(&self, launch: &Launch) -> Result<(), HostError>;
     /// For the preview.

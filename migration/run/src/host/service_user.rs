@@ -45,7 +45,7 @@ pub(super) fn new_controller(assignment: &Assignment) -> Result<Launch, HostErro
         open_files_max: CONTROLLER_OPEN_FILES,
         working_dir: "/".into(),
         environment: variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
-        properties_file: (assignment.route == Route::Offline).then(|| assignment.node.broker_file.clone().into()),
+        properties_file: (assignment.route == Some(Route::Offline)).then(|| assignment.node.broker_file.clone().into()),
         ..Launch::default()
     })
 }
@@ -54,9 +54,17 @@ pub(super) fn perform(job: Job) -> Result<TaskOutput, HostError> {
     call(Command::new(&job.assignment.host.kedge), &Request::EnterEnvironment(Box::new(job)))
 }
 
-/// Gives up root's privileges for good, so only a process that serves one request may call it. Linux keeps the user for
-/// each thread. A child process gets that of the calling thread, and the process's only other thread just reads the
-/// requests.
+/// Does some work with the permissions of the service, on a thread that ends with it.
+pub(super) fn on_thread<T: Send>(
+    launch: &Launch,
+    work: impl FnOnce() -> Result<T, HostError> + Send,
+) -> Result<T, HostError> {
+    let thread = || become_user(launch).and_then(|()| work());
+    std::thread::scope(|scope| scope.spawn(thread).join()).expect("a panic aborts the process")
+}
+
+/// Gives up root's privileges for good on this thread, because Linux keeps the user for each thread. A child process
+/// gets that of the calling thread.
 pub(super) fn become_user(Launch { uid, gid, groups, .. }: &Launch) -> Result<(), HostError> {
     if geteuid().as_raw() == *uid {
         return Ok(());

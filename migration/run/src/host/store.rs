@@ -7,9 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_files::names::run::{LOCK_FILE, STATE_FILE};
+use kedge_files::names::run::{LOCK_FILE, ROLLING_FILE, STATE_FILE};
 use kedge_log::META_PROPERTIES;
 use kedge_plan::{
+    procedure::Procedure,
     state::{Entry, Intent, ProcessId, is_taken_back},
     steps::Setup,
 };
@@ -22,8 +23,9 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     HostError,
-    files::{Access, create_dir, read_optional, replace_file},
+    files::{Access, create_dir, read_optional, remove_file, replace_file},
     json, refuse,
+    rolling::Record,
 };
 use crate::{
     protocol::{Assignment, Launch},
@@ -42,6 +44,8 @@ pub(super) struct Stored {
     #[serde(default)]
     pub dependents: BTreeSet<String>,
     pub journal: Vec<Entry>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rolling: Option<Record>,
 }
 
 impl Stored {
@@ -63,6 +67,8 @@ impl Stored {
 pub(super) struct Store {
     dir: PathBuf,
     stamp: Stamp,
+    /// A rolling operation has a file of its own, so that a plan can continue after it.
+    rolling: Option<Procedure>,
     lock: Option<File>,
 }
 
@@ -79,7 +85,8 @@ impl Store {
             }
         }
         check_can_create(&dir)?;
-        Ok(Store { dir, stamp: Stamp::new(assignment.plan_id.clone()), lock: None })
+        let rolling = assignment.rolling.as_deref().cloned();
+        Ok(Store { dir, stamp: Stamp::new(assignment.plan_id.clone()), rolling, lock: None })
     }
 
     /// False if another run has the lock.
@@ -100,22 +107,59 @@ impl Store {
     }
 
     fn path(&self) -> PathBuf {
-        self.dir.join(STATE_FILE)
+        self.dir.join(if self.rolling.is_some() { ROLLING_FILE } else { STATE_FILE })
+    }
+
+    fn parse(&self, path: &Path) -> Result<Option<ParsedState<Stored>>, HostError> {
+        match read_optional(path)?.map(|text| self.stamp.parse(&text, |stored: &Stored| &stored.stamp)) {
+            Some(ParsedState::Unreadable) => {
+                refuse(format!("{} is damaged, or was written by a later version of Kedge", path.display()))
+            }
+            parsed => Ok(parsed),
+        }
+    }
+
+    fn read_any(&self, name: &str) -> Result<Option<Stored>, HostError> {
+        Ok(self.parse(&self.dir.join(name))?.and_then(|parsed| match parsed {
+            ParsedState::ThisPlan(stored) | ParsedState::OtherPlan(stored) => Some(stored),
+            ParsedState::Unreadable => None,
+        }))
+    }
+
+    /// The state of the latest rolling operation, whichever that is.
+    pub(super) fn read_latest(&self) -> Result<Option<Stored>, HostError> {
+        self.read_any(ROLLING_FILE)
+    }
+
+    /// The state of the migration, whichever plan that has.
+    pub(super) fn read_migration(&self) -> Result<Option<Stored>, HostError> {
+        self.read_any(STATE_FILE)
+    }
+
+    /// What a rolling operation would restore no longer fits a node that a migration changes.
+    pub(super) fn forget_rolling(&self) -> Result<(), HostError> {
+        self.check_lock().and_then(|()| remove_file(&self.dir.join(ROLLING_FILE)))
     }
 
     pub(super) fn read(&self) -> Result<Stored, HostError> {
-        let path = self.path();
-        let new = Stored { stamp: self.stamp.clone(), ..Stored::default() };
-        let Some(text) = read_optional(&path)? else { return Ok(new) };
-        match self.stamp.parse(&text, |stored: &Stored| &stored.stamp) {
-            ParsedState::ThisPlan(stored) => Ok(stored),
-            ParsedState::OtherPlan(stored) if stored.is_original() => Ok(new),
-            ParsedState::OtherPlan(_) => {
+        let new = |previous: Option<Record>| Stored {
+            stamp: self.stamp.clone(),
+            rolling: self.rolling.clone().map(|procedure| Record::new(procedure, previous)),
+            ..Stored::default()
+        };
+        let number = self.rolling.as_ref().and_then(|it| it.rolling.as_ref()).map(|it| it.number);
+        match (self.parse(&self.path())?, number) {
+            (Some(ParsedState::ThisPlan(stored)), _) => Ok(stored),
+            (Some(ParsedState::OtherPlan(stored)), None) if !stored.is_original() => {
                 refuse("another plan has changed this node. Continue with that plan, or take it back with --back")
             }
-            ParsedState::Unreadable => {
-                refuse(format!("{} is damaged, or was written by a later version of Kedge", path.display()))
+            (Some(ParsedState::OtherPlan(Stored { is_restarting, rolling: Some(other), .. })), Some(number)) => {
+                match is_restarting || other.number() >= number {
+                    true => refuse(format!("another operation has begun on this node: {}", other.procedure.purpose())),
+                    false => Ok(new(Some(other))),
+                }
             }
+            _ => Ok(new(None)),
         }
     }
 

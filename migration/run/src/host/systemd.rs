@@ -62,6 +62,12 @@ pub(super) fn pids_of(name: &str) -> Result<Vec<u32>, HostError> {
     processes::in_control_group(Unit::read(name)?.get("ControlGroup"))
 }
 
+/// The script that a unit or a drop-in starts, if a run has written it.
+fn script_in(file: &Path) -> Result<Option<PathBuf>, HostError> {
+    let text = read_optional(file)?.filter(|text| text.contains(HEADER)).unwrap_or_default();
+    Ok(text.lines().find_map(|line| line.strip_prefix(EXEC_START)).map(|path| path.trim_matches('"').into()))
+}
+
 impl Systemd {
     pub(super) fn open(name: &str, owner: Owner) -> Result<Systemd, HostError> {
         if !rustix::process::geteuid().is_root() {
@@ -166,6 +172,11 @@ impl Systemd {
         if self.is_new { Path::new(UNITS).join(&self.unit) } else { self.drop_in(UNITS, DROP_IN) }
     }
 
+    /// The script in a unit that an earlier run has created. For a rolling operation, that is a unit like any other.
+    fn script_of_unit(&self) -> Result<Option<PathBuf>, HostError> {
+        script_in(&Path::new(UNITS).join(&self.unit))
+    }
+
     /// The user and the limit are repeated, because the original command may have been a script that set them.
     fn text(&self, script: &Path, launch: &Launch) -> Result<String, HostError> {
         let Launch { uid, gid, open_files_max, .. } = launch;
@@ -196,6 +207,28 @@ impl Systemd {
         })
     }
 
+    pub(super) fn check_owns_file(&self) -> Result<(), HostError> {
+        match self.file().exists() && self.status()?.script.is_none() {
+            true => refuse(format!(
+                "{} has a command of your own; move that to the unit, or to another drop-in",
+                self.file().display()
+            )),
+            false => Ok(()),
+        }
+    }
+
+    fn cancel_automatic_restart(&self) -> Result<(), HostError> {
+        if Unit::read(&self.unit)?.get("LoadState") == "loaded" && self.status()?.pids.is_empty() {
+            systemctl(&["stop", self.job_mode_of_stop()?, &self.unit])?;
+        }
+        Ok(())
+    }
+
+    fn remove_stop_drop_in(&self) -> Result<(), HostError> {
+        remove_file(&self.drop_in(RUNTIME_UNITS, STOP_DROP_IN))?;
+        systemctl(&["daemon-reload"]).map(drop)
+    }
+
     fn set_enabled(&self, verb: &str) -> Result<(), HostError> {
         systemctl(&[verb, &self.unit])?;
         let link = Path::new(UNITS).join("multi-user.target.wants").join(&self.unit);
@@ -217,9 +250,8 @@ impl Driver for Systemd {
                 && !unit.get("SubState").starts_with("auto-restart")
         };
         let is_changing = is_changing(&before) || (pids.is_empty() && is_changing(&Unit::read(&self.unit)?));
-        let text = read_optional(&self.file())?.unwrap_or_default();
-        let script = text.lines().find_map(|line| line.strip_prefix(EXEC_START)).map(|path| path.trim_matches('"'));
-        let script = script.filter(|script| before.get("ExecStart").contains(script)).map(PathBuf::from);
+        let script = script_in(&self.file())?.or(self.script_of_unit()?);
+        let script = script.filter(|script| before.get("ExecStart").contains(&*script.to_string_lossy()));
         Ok(ServiceStatus { pids, is_changing, script })
     }
 
@@ -240,18 +272,21 @@ impl Driver for Systemd {
 
     fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError> {
         let file = self.file();
-        if Unit::read(&self.unit)?.get("LoadState") == "loaded" && self.status()?.pids.is_empty() {
-            // This cancels an automatic restart.
-            systemctl(&["stop", self.job_mode_of_stop()?, &self.unit])?;
-        }
+        self.cancel_automatic_restart()?;
         match script {
+            Some(script) if !self.is_new && self.script_of_unit()?.is_some_and(|own| own == script) => {
+                remove_file(&file)?
+            }
             Some(script) => replace_file(&file, self.text(script, launch)?, Access::Everyone)?,
             None if self.is_new && file.exists() => self.set_enabled("disable").and_then(|()| remove_file(&file))?,
             None => remove_file(&file)?,
         }
-        remove_file(&self.drop_in(RUNTIME_UNITS, STOP_DROP_IN))?;
-        systemctl(&["daemon-reload"])?;
+        self.remove_stop_drop_in()?;
         if script.is_some() && self.is_new { self.set_enabled("enable") } else { Ok(()) }
+    }
+
+    fn allow_start(&self, _: &Launch) -> Result<(), HostError> {
+        self.cancel_automatic_restart().and_then(|()| self.remove_stop_drop_in())
     }
 
     fn start(&self, _: &Launch) -> Result<(), HostError> {

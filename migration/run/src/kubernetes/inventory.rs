@@ -81,7 +81,7 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Inventory
     if file.get("connection").map(str::trim) != Some("kubectl") {
         return Ok(None);
     }
-    if procedure.nodes.values().any(|node| node.apache_release.is_none()) {
+    if procedure.rolling.is_none() && procedure.nodes.values().any(|node| node.apache_release.is_none()) {
         return Err(InventoryError::NotForKubernetes);
     }
     let is_known = |key: &str| {

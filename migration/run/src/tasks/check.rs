@@ -18,7 +18,7 @@ use kedge_migration::node_api::ProblemView;
 use kedge_net::listener::{self, SocketOptions};
 use kedge_plan::{routes::Route, steps::Setup};
 
-use super::{apache, report_problems, write_migration_file};
+use super::{apache, report_problems, rolling, write_migration_file};
 use crate::{
     child,
     host::{files, jvm_options, script},
@@ -42,6 +42,9 @@ pub(super) fn check(
             anchor.path.display()
         )));
     }
+    if let Some(change) = assignment.change() {
+        return rolling::check(job, change, output);
+    }
     check_jvm(job, output)?;
     let temporary = tempfile::tempdir()?;
     let is_untouched = job.setup == Setup::Original;
@@ -49,7 +52,7 @@ pub(super) fn check(
     if let Some(file) = &file {
         check_file(job, file, output)?;
     }
-    if !is_prepared && (is_untouched || assignment.route == Route::Combined) {
+    if !is_prepared && (is_untouched || assignment.route == Some(Route::Combined)) {
         check_voter_port(job)?;
     }
     for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
@@ -73,16 +76,14 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Names what the new programs do not get of the original JVM's options and log levels.
-fn check_jvm(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
-    let Job { assignment, launch, .. } = job;
+/// Names what the new programs do not get of the original JVM's options. `has_jvm` says whether one of them is Apache Kafka.
+pub(super) fn check_options(job: &Job, has_jvm: bool, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let launch = &job.launch;
     if let Some(option) = launch.dropped_options.iter().find(|it| jvm_options::names_file_of_options(it)) {
         return Err(ToolError(format!(
             "its JVM reads options from a file ({option}). Move them to KAFKA_HEAP_OPTS and KAFKA_OPTS, and restart the broker"
         )));
     }
-    let mut coming = assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped));
-    let has_jvm = coming.any(|setup| !script::runs_kedge(assignment, *setup));
     let agents = jvm_options::only_for_kedge(&launch.environment);
     let dropped: Vec<&str> = launch.dropped_options.iter().map(String::as_str).chain(agents).collect();
     let dropped: Vec<&str> = dropped.into_iter().filter(|option| has_jvm || is_property(option)).collect();
@@ -92,6 +93,15 @@ fn check_jvm(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
             dropped.join(" ")
         ));
     }
+    Ok(())
+}
+
+/// Names what the new programs do not get of the original JVM's options and log levels.
+fn check_jvm(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let Job { assignment, launch, .. } = job;
+    let mut coming = assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped));
+    let has_jvm = coming.any(|setup| !script::runs_kedge(assignment, *setup));
+    check_options(job, has_jvm, output)?;
     if let Some(problem) = &launch.log4j_problem {
         output.warnings.push(format!("The log levels are not carried over, because {problem}."));
     }
@@ -144,13 +154,38 @@ fn check_original(job: &Job) -> Result<(), ToolError> {
     job.launch.properties_file.iter().try_for_each(|original| read_properties(original).map(drop))
 }
 
+pub(super) fn review_for_apache_4(file: &NodeFile, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let problems = converted_file::problems(file.review(&kraft_properties::own_jaas_sections()));
+    report_problems(&problems.iter().map(ProblemView::from).collect::<Vec<_>>(), output)
+}
+
+/// For a node that runs Apache Kafka now.
+pub(super) fn review_for_kedge(
+    job: &Job,
+    properties: &Properties,
+    file: &NodeFile,
+    output: &mut TaskOutput,
+) -> Result<(), ToolError> {
+    check_free_space(properties, file)?;
+    let of_process = jvm_monitoring::in_environment(|name| job.launch.environment.get(name).cloned());
+    let of_file = jvm_monitoring::in_settings(|key| properties.get(key));
+    output.warnings.extend(of_process.union(&of_file).map(ToString::to_string));
+    if let Some(entry) = job.launch.environment.get(JOLOKIA_POLICY_VARIABLE) {
+        output.warnings.push(format!(
+            "Kedge will not serve Jolokia's port, because the class path entry {entry} has an access policy or cannot be \
+             read. To keep the port, replace the policy with the agent's host or password, and restart the broker."
+        ));
+    }
+    Ok(())
+}
+
 fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), ToolError> {
     let assignment = &job.assignment;
     let mut properties = read_properties(path)?;
     properties.settle_directories(DirectoryState::under).map_err(ToolError::new)?;
     let file = NodeFile::read(&properties).map_err(ToolError::new)?;
     if assignment.node.is_broker() {
-        match kraft_properties::stored_node_id(&file, &assignment.cluster_id)? {
+        match kraft_properties::stored_node_id(&file.log_dirs, &assignment.cluster_id)? {
             Some(id) if id == assignment.node_id => {}
             Some(id) => {
                 return Err(ToolError(format!("this service is broker {id}; check its entries in the inventory")));
@@ -159,22 +194,11 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
         }
     }
     if assignment.setups.contains(&Setup::Apache4) {
-        let review = file.review(&kraft_properties::own_jaas_sections());
-        let problems = converted_file::problems(review);
-        report_problems(&problems.iter().map(ProblemView::from).collect::<Vec<_>>(), output)?;
+        review_for_apache_4(&file, output)?;
     }
     let becomes_kedge = assignment.setups.iter().any(|setup| script::runs_kedge(assignment, *setup));
     if becomes_kedge && assignment.node.apache_release.is_some() {
-        check_free_space(&properties, &file)?;
-        let of_process = jvm_monitoring::in_environment(|name| job.launch.environment.get(name).cloned());
-        let of_file = jvm_monitoring::in_settings(|key| properties.get(key));
-        output.warnings.extend(of_process.union(&of_file).map(ToString::to_string));
-        if let Some(entry) = job.launch.environment.get(JOLOKIA_POLICY_VARIABLE) {
-            output.warnings.push(format!(
-                "Kedge will not serve Jolokia's port, because the class path entry {entry} has an access policy or cannot be \
-                 read. To keep the port, replace the policy with the agent's host or password, and restart the broker."
-            ));
-        }
+        review_for_kedge(job, &properties, &file, output)?;
     }
     // A broker that ran Kedge from the start is still untouched when ZooKeeper has been retired.
     if assignment.node.is_broker() && assignment.node.apache_release.is_none() {

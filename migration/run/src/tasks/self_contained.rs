@@ -20,7 +20,7 @@ use crate::{host::script, protocol::Job};
 
 const PROVIDERS: &str = "config.providers";
 const OWN_PROVIDERS: [&str; 2] = [BROKER_PROVIDER, SECRET_PROVIDER];
-const HEADER: &str = "# Written by kedge migrate run. From now on, this file is yours to edit.\n";
+const HEADER: &str = "# Written by Kedge. From now on, this file is yours to edit.\n";
 
 type Values = BTreeMap<String, String>;
 
@@ -33,11 +33,15 @@ pub(super) fn write(job: &Job, cluster: Option<&ClusterFacts>, keeps_kedge_keys:
         }
         None => read_properties(&from)?,
     };
-    let mut values = without_references(&file, read_value).map_err(in_file(&from))?;
-    values.retain(|key, _| keeps_kedge_keys || !key.starts_with("kedge."));
     let path = dir.join(SELF_CONTAINED_FILE);
-    replace(&path, text(&values).as_bytes())?;
+    replace(&path, text_of(&file, keeps_kedge_keys).map_err(in_file(&from))?.as_bytes())?;
     if script::runs_kedge(&job.assignment, Setup::SelfContained) { check_with_kedge(job, &path) } else { Ok(()) }
+}
+
+pub(super) fn text_of(file: &Properties, keeps_kedge_keys: bool) -> Result<String, ToolError> {
+    let mut values = without_references(file, read_value)?;
+    values.retain(|key, _| keeps_kedge_keys || !key.starts_with("kedge."));
+    Ok(text(&values))
 }
 
 /// Does the same for the plan's client file, which refers to a broker's original file too.

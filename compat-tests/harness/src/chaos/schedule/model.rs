@@ -123,6 +123,7 @@ fn command_of(operation: Operation) -> Option<(Command, State)> {
             H::WriteMigrationFile | H::WriteKraftFile | H::Format | H::CheckOffline => None,
             H::BackUp | H::PreviewFeatures | H::UpgradeFeatures => panic!("no task upgrades the features"),
             H::WriteSelfContainedFile => panic!("no task cleans up"),
+            H::Stage => panic!("no task is a rolling operation"),
         },
         // The state `Prepared` includes that.
         Operation::AwaitRollback => None,

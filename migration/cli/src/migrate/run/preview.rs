@@ -82,6 +82,7 @@ impl Preview<'_> {
         let is_whole = self.coming.steps.last().is_none_or(|last| procedure.position(last.name) == Some(0));
         text + &match self.coming.end {
             Some(step) => format!("The way back ends at the step {step}, which is irreversible.\n"),
+            None if procedure.rolling.is_some() => String::new(),
             None if is_whole => "The way back ends on ZooKeeper, with the original programs and files.\n".to_owned(),
             None => "The way back stops there, as --until asks.\n".to_owned(),
         }
@@ -99,8 +100,10 @@ impl Preview<'_> {
             0 => String::new(),
             count => {
                 let quiet = span((self.quiet_period.as_millis() * count as u128) as i64);
+                let has_voters_first = procedure.rolling.is_some() && procedure.voters().next().is_some();
+                let order = if has_voters_first { "among the voters" } else { "in each step" };
                 let text = format!(
-                    "{}, one at a time, with the active controller last in each step. They take {quiet} of quiet periods, and as long as \
+                    "{}, one at a time, with the active controller last {order}. They take {quiet} of quiet periods, and as long as \
                      the nodes need to stop, start and catch up.",
                     counted(count, "restarts")
                 );
@@ -111,7 +114,11 @@ impl Preview<'_> {
 
     pub(super) fn text(&self) -> String {
         let procedure = self.observed.procedure;
-        let mut text = format!("cluster  {}\nroute    {}\n", procedure.cluster_id, procedure.route.name());
+        let mut text = format!("cluster  {}\n", procedure.cluster_id);
+        text += &match procedure.route {
+            Some(route) => format!("route    {}\n", route.name()),
+            None => wrapped("command  ", &procedure.purpose()),
+        };
         for (id, host) in self.hosts {
             text += &wrapped("node     ", &format!("{} on {host} {}", procedure.node_name(*id), self.state(*id)));
         }
@@ -139,6 +146,7 @@ impl Preview<'_> {
             "schema_version": 1,
             "cluster_id": procedure.cluster_id,
             "route": procedure.route,
+            "rolling": procedure.rolling.as_ref().map(|rolling| &rolling.change),
             "direction": self.direction,
             "nodes": self.hosts.iter().map(node).collect::<Value>(),
             "steps": procedure.steps.iter().map(step).collect::<Value>(),

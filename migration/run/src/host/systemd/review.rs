@@ -2,8 +2,6 @@
 
 use std::path::Path;
 
-use kedge_plan::routes::Route;
-
 use super::{
     Systemd,
     dependencies::{dependents, processes_of, runs_zookeeper, starts_zookeeper},
@@ -27,7 +25,7 @@ const USE_A_HOOK: &str = "Give the broker a unit of its own, or set hook in the 
 
 impl Systemd {
     /// Refuses a unit in which a restart would do harm, or that cannot be restarted.
-    pub(in crate::host) fn check_restart(&self, is_untouched: bool, route: Route) -> Result<(), HostError> {
+    pub(in crate::host) fn check_restart(&self, is_untouched: bool, is_offline: bool) -> Result<(), HostError> {
         let (name, unit) = (&self.unit, Unit::read(&self.unit)?);
         if is_untouched && unit.get("NeedDaemonReload") == "yes" {
             return refuse(format!(
@@ -35,7 +33,7 @@ impl Systemd {
             ));
         }
         if let Some(key) = ["RefuseManualStart", "RefuseManualStop"].iter().find(|key| unit.get(key) == "yes") {
-            return refuse(format!("{name} has {key}=yes. Turn that off for the time of the migration"));
+            return refuse(format!("{name} has {key}=yes. Turn that off for the time of the restarts"));
         }
         let is_off = |value: &str| ["0", "false", "no", "off"].contains(&value.to_lowercase().as_str());
         if let Some(it) =
@@ -66,7 +64,7 @@ impl Systemd {
             if !NodeProcess::all(&pids)?.is_empty() {
                 return refuse(format!("{id} runs another node, which would stop with {name}. Remove that dependency"));
             }
-            if route == Route::Offline && unit.list("BoundBy").any(|it| it == id) && runs_zookeeper(&dependent)? {
+            if is_offline && unit.list("BoundBy").any(|it| it == id) && runs_zookeeper(&dependent)? {
                 return refuse(format!(
                     "{id} is bound to {name}, but has to run while the broker is stopped. Remove that"
                 ));
@@ -79,7 +77,7 @@ impl Systemd {
     }
 
     /// Says what a restart changes besides the start command.
-    pub(in crate::host) fn review(&self, zookeeper: &str, output: &mut TaskOutput) -> Result<(), HostError> {
+    pub(in crate::host) fn review(&self, output: &mut TaskOutput) -> Result<(), HostError> {
         let (name, notes) = (&self.unit, &mut output.service.notes);
         for dependent in dependents(name)? {
             let id = dependent.get("Id");
@@ -103,8 +101,15 @@ impl Systemd {
         let mut sandbox: Vec<&str> = super::sandbox::settings(&settings).map(|it| it.key.as_str()).collect();
         sandbox.dedup();
         notes.extend((!sandbox.is_empty()).then(|| format!("These settings stay in force: {}.", sandbox.join(", "))));
-        let needs = self.needs_of_zookeeper(zookeeper)?;
-        let warnings = &mut output.warnings;
+        Ok(())
+    }
+
+    pub(in crate::host) fn warn_of_zookeeper(
+        &self,
+        connect: &str,
+        warnings: &mut Vec<String>,
+    ) -> Result<(), HostError> {
+        let needs = self.needs_of_zookeeper(connect)?;
         warnings.extend(
             needs
                 .removable

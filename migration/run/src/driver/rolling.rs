@@ -1,0 +1,123 @@
+//! Finds out which rolling operation a command stands for, and writes the message with which it ends.
+//!
+//! The hosts are asked first, because the cluster may not answer while an interrupted operation has a node stopped.
+
+use std::{collections::BTreeSet, time::Duration};
+
+use kedge_admin::places::Places;
+use kedge_client::tool::{block_on, in_file, read_properties};
+use kedge_files::names::run::{APACHE_4_FILE, INVENTORY_FILE};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::canary;
+use kedge_net::random::random_uuid;
+use kedge_plan::{
+    engine::Outcome,
+    procedure::Procedure,
+    rolling::{self, Change, Choice},
+    state::{Direction, Process},
+    steps::{Phase, Setup, StepName, Target},
+    world::{Failure, World as _},
+};
+
+use super::{
+    Driver, Settings, commands, failed, hosts, logins,
+    topology::{self, Addresses},
+};
+use crate::{
+    inventory,
+    protocol::{Task, VERSION},
+};
+
+/// What the operator has asked for, besides the [`Settings`].
+pub struct RollingRequest<'a> {
+    pub change: Change,
+    /// That of `--cluster`.
+    pub cluster_id: Option<&'a str>,
+    /// The migration's plan, if the inventory is in its directory. It has addresses, and the paths of the client files.
+    pub plan: Option<&'a Procedure>,
+}
+
+/// The operation that the hosts have stored, if the command continues it, or else a new one. It changes nothing.
+pub fn rolling_procedure(settings: &Settings, request: RollingRequest<'_>) -> Result<Procedure, Failure> {
+    let RollingRequest { change, cluster_id, plan } = request;
+    let path = settings.plan_dir.join(INVENTORY_FILE);
+    let file = read_properties(&path)
+        .map_err(|error| failed(format!("{error}\nWrite an inventory with kedge rolling inventory.")))?;
+    let ids = inventory::node_ids(&file).map_err(in_file(&path)).map_err(failed)?;
+    let addresses = Addresses::new(&file, plan).map_err(in_file(&path)).map_err(failed)?;
+    // A stored operation may have begun on another machine.
+    let on_this_machine = |mut procedure: Procedure| {
+        procedure.paths.command_config = plan.and_then(|plan| plan.paths.command_config.clone());
+        procedure.has_client_file = plan.is_some_and(|plan| plan.has_client_file);
+        procedure.zookeeper = plan.map(|plan| plan.zookeeper.clone()).unwrap_or_default();
+        procedure.rolling.iter_mut().for_each(|rolling| VERSION.clone_into(&mut rolling.kedge_version));
+        procedure
+    };
+    let mut surveyed = on_this_machine(rolling::for_survey(change.clone(), String::new(), &ids, VERSION.to_owned()));
+    let places = Places::read(None, &logins(&settings.logins, &settings.plan_dir, &surveyed)).map_err(failed)?;
+    surveyed.cluster_id = match (cluster_id, plan) {
+        (Some(meant), Some(plan)) if meant != plan.cluster_id => {
+            return Err(failed(format!("This directory is for cluster {}, not {meant}.", plan.cluster_id)));
+        }
+        (Some(id), _) => id.to_owned(),
+        (None, Some(plan)) => plan.cluster_id.clone(),
+        (None, None) => block_on(topology::brokers(&places, &addresses.brokers)).map_err(failed)?.cluster_id,
+    };
+    let survey = hosts::open(settings, &surveyed)?.survey()?;
+    match rolling::choose(&change, settings.options.direction, &survey).map_err(failed)? {
+        Choice::Continue(procedure) => Ok(on_this_machine(*procedure)),
+        Choice::Begin(number) => {
+            let cluster = topology::read(places, &addresses, &surveyed, settings.options.timeout.min(SURVEY_TIMEOUT))?;
+            rolling::procedure(surveyed, (number, random_uuid().to_string()), &survey, cluster).map_err(failed)
+        }
+    }
+}
+
+/// How long the cluster may take to answer. That covers an election.
+const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
+
+impl Driver<'_> {
+    /// Has the host record what the node runs, and write its new files.
+    pub(super) fn stage(&mut self, id: BrokerId) -> Result<(), Failure> {
+        let needs_facts = self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver;
+        let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
+        self.task(id, Task::Stage(facts.map(Box::new))).map(drop)
+    }
+
+    /// Fails before the first stop if a later one would need `--accept-downtime`.
+    pub(super) fn check_downtime(&mut self, ids: BTreeSet<BrokerId>) -> Result<(), Failure> {
+        let has_quorum = self.procedure.voters().next().is_some();
+        ids.into_iter().try_for_each(|id| match self.check_restart(id, has_quorum) {
+            Err(failure @ Failure::Failed(_)) => Err(failure),
+            // The engine waits for that before the node's restart.
+            Ok(_) | Err(Failure::NotYet(_) | Failure::Unknown(_)) => Ok(()),
+        })
+    }
+
+    /// Deletes the canary's topic, and says where the operation has ended.
+    pub fn finish_rolling(&mut self, outcome: Outcome) -> Result<String, Failure> {
+        let procedure = self.procedure;
+        let has_quorum = procedure.voters().next().is_some();
+        // During a migration, the active controller has a canary too.
+        if self.canary.take().is_some() && (!has_quorum || self.cluster(true).is_ok_and(|it| it.phase >= Phase::Final))
+        {
+            let delete = commands::current(self.settings, procedure).delete_canary();
+            self.try_to_delete(delete, &format!("the topic {}", canary::TOPIC))?;
+        }
+        let is_back = self.settings.options.direction == Direction::Back;
+        let mut text = format!("{} is {}.\n", procedure.purpose(), if is_back { "taken back" } else { "complete" });
+        for (id, node) in self.inspect(&procedure.node_ids())? {
+            let Process::Running(setup, _) = node.process else { continue };
+            text += &format!("  {} runs {}", self.name_and_host(id), procedure.program(id, node.setup()));
+            if (procedure.target, setup) == (Target::Apache4, Setup::Changed) {
+                text += &format!(" with {}", self.hosts.assignments()[&id].file(APACHE_4_FILE));
+            }
+            text += ".\n";
+        }
+        if outcome == Outcome::NeedsApproval(StepName::UpgradeFeatures) {
+            text += "The cluster can still return to Kedge. To give that up for the features of Apache Kafka 4, add: --approve \
+                upgrade-features\n";
+        }
+        Ok(text.trim_end().to_owned())
+    }
+}

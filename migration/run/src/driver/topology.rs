@@ -1,0 +1,215 @@
+//! Asks a running cluster for its nodes, before a rolling operation begins.
+
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use kedge_admin::{
+    places::Places,
+    quorum::{Quorum, voters_known_to},
+};
+use kedge_client::{
+    admin::ANY_VERSION,
+    peer::Peer,
+    servers,
+    tool::{ToolError, block_on},
+};
+use kedge_config::{Properties, host_and_port};
+use kedge_inspect::apache;
+use kedge_metadata_state::{
+    BrokerId,
+    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
+};
+use kedge_migration::{
+    decide::BrokerKind,
+    node_api::{MetadataAuthority, NodeReply, NodeRequest},
+};
+use kedge_net::{
+    client::NodeConnection,
+    node_api::{self, NodeCallError},
+};
+use kedge_plan::{
+    procedure::{Node, Procedure},
+    rolling::Topology,
+    steps::Phase,
+    world::Failure,
+};
+use kedge_protocol::messages::MetadataRequest;
+
+use super::{cluster::Cluster, failed};
+use crate::inventory::{BOOTSTRAP_CONTROLLERS, BOOTSTRAP_SERVERS};
+
+const CLIENT_ID: &str = "kedge-rolling";
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Where the cluster is.
+#[derive(Default)]
+pub struct Addresses {
+    pub brokers: Vec<String>,
+    /// If there are none, the brokers are asked for them.
+    pub controllers: Vec<String>,
+    /// A plan's voters, which may not have been started yet.
+    planned_voters: Vec<String>,
+}
+
+impl Addresses {
+    /// Those of the inventory, or else of the plan.
+    pub fn new(inventory: &Properties, plan: Option<&Procedure>) -> Result<Addresses, ToolError> {
+        let listed =
+            |key: &str| inventory.get(key).filter(|it| !it.trim().is_empty()).map(servers::resolve).transpose();
+        let planned = plan.map(|plan| plan.nodes.values().filter_map(|node| node.broker_address.clone()).collect());
+        Ok(Addresses {
+            brokers: listed(BOOTSTRAP_SERVERS)?
+                .or(planned)
+                .ok_or_else(|| ToolError(format!("set {BOOTSTRAP_SERVERS}")))?,
+            controllers: listed(BOOTSTRAP_CONTROLLERS)?.unwrap_or_default(),
+            planned_voters: plan.iter().flat_map(|plan| plan.voters()).map(|(_, address)| address.to_owned()).collect(),
+        })
+    }
+
+    pub fn of_servers(brokers: Vec<String>, controllers: Vec<String>) -> Addresses {
+        Addresses { brokers, controllers, ..Addresses::default() }
+    }
+}
+
+/// A broker's answer to a Metadata request.
+pub(super) struct Brokers {
+    pub cluster_id: String,
+    /// In KRaft mode, it is any broker.
+    pub controller_id: Option<BrokerId>,
+    pub nodes: BTreeMap<BrokerId, Node>,
+    given_by: String,
+}
+
+/// Asks the first of these brokers that answers.
+pub(super) async fn brokers(places: &Places, addresses: &[String]) -> Result<Brokers, ToolError> {
+    let mut reasons = Vec::new();
+    for address in addresses {
+        let request = |_| MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
+        let ask = async {
+            let mut peer = Peer::connect(&places.logins.brokers, address, CLIENT_ID).await?;
+            peer.call(ANY_VERSION, request, REQUEST_TIMEOUT).await
+        };
+        let answer = match ask.await {
+            Ok(answer) if !answer.brokers.is_empty() => answer,
+            answer => {
+                reasons.push(format!(
+                    "{address}: {}",
+                    answer.err().map_or("no metadata yet".to_owned(), |it| it.to_string())
+                ));
+                continue;
+            }
+        };
+        let nodes = answer.brokers.iter().map(|it| {
+            let broker_address = Some(servers::address(&it.host, it.port));
+            (it.node_id, Node { host: it.host.clone(), rack: it.rack.clone(), broker_address, ..Node::default() })
+        });
+        return Ok(Brokers {
+            nodes: nodes.collect(),
+            cluster_id: answer.cluster_id.unwrap_or_default(),
+            controller_id: Some(answer.controller_id).filter(|id| *id >= 0),
+            given_by: address.clone(),
+        });
+    }
+    places.logins.check()?;
+    Err(ToolError(format!("no broker answers: {}", reasons.join("; "))))
+}
+
+/// Whether this broker belongs to a cluster with a quorum. A broker that does not say is an error, because a restart
+/// that overlooks the quorum is not safe.
+async fn has_quorum(places: &Places, address: &str) -> Result<bool, ToolError> {
+    match node_api::call(&places.logins.brokers, address, &NodeRequest::Describe, REQUEST_TIMEOUT).await {
+        Ok(NodeReply::Described(node)) => {
+            Ok(node.authority != Some(MetadataAuthority::ZooKeeper) || !node.voters_on_brokers.is_empty())
+        }
+        Ok(_) => Err(ToolError(format!("{address} does not describe itself; the user needs Describe on the cluster"))),
+        Err(NodeCallError::Foreign { served: Some(served), .. }) => {
+            Ok(apache::identify(&served).is_none_or(|broker| broker.kind != BrokerKind::ApacheZooKeeper))
+        }
+        Err(error) => Err(ToolError::new(error)),
+    }
+}
+
+/// The cluster ID, and the brokers and voters. `listed` may have controllers that no broker knows yet.
+pub async fn nodes(
+    places: &mut Places,
+    addresses: &Addresses,
+    listed: &[BrokerId],
+) -> Result<(String, BTreeMap<BrokerId, Node>), ToolError> {
+    let Brokers { cluster_id, mut nodes, given_by, .. } = brokers(places, &addresses.brokers).await?;
+    let is_known = has_quorum(places, &given_by).await?;
+    let may_have_quorum = is_known || listed.iter().any(|id| !nodes.contains_key(id));
+    places.controllers = match voters_known_to(&places.logins, &[given_by]).await {
+        _ if !addresses.controllers.is_empty() => addresses.controllers.clone(),
+        Ok(voters) => [voters, addresses.planned_voters.clone()].concat(),
+        Err(_) if may_have_quorum && !addresses.planned_voters.is_empty() => addresses.planned_voters.clone(),
+        Err(_) if is_known => {
+            return Err(ToolError(format!("the brokers do not list the controllers; set {BOOTSTRAP_CONTROLLERS}")));
+        }
+        Err(_) => return Ok((cluster_id, nodes)),
+    };
+    for (id, address) in Quorum::find(places).await?.addresses {
+        let host = host_and_port(&address).map(|(host, _)| host).unwrap_or_default();
+        nodes.entry(id).or_insert_with(|| Node { host, ..Node::default() }).voter_address = Some(address);
+    }
+    Ok((cluster_id, nodes))
+}
+
+/// Whether the quorum is dynamic, and the other features at which Kedge cannot run.
+async fn features(places: &Places, address: &str) -> Result<(bool, Vec<String>), ToolError> {
+    let connected = NodeConnection::connect(&places.logins.controllers, address, CLIENT_ID, REQUEST_TIMEOUT).await;
+    let answer = connected.map_err(ToolError::new)?.identify(REQUEST_TIMEOUT).await.map_err(ToolError::new)?;
+    let levels: BTreeMap<String, i16> =
+        answer.finalized_features.into_iter().map(|it| (it.name, it.max_version_level)).collect();
+    if !levels.contains_key(METADATA_VERSION_FEATURE) {
+        return Err(ToolError(format!("{address} does not know the feature levels yet")));
+    }
+    let supported = supported_features();
+    let is_unsupported = |(name, level): &(&String, &i16)| {
+        let (lowest, highest) = supported.get(*name).copied().unwrap_or_default();
+        !(lowest..=highest).contains(level)
+    };
+    let unsupported = levels.iter().filter(is_unsupported).map(|(name, level)| format!("{name} is at level {level}"));
+    Ok((levels.get(KRAFT_VERSION_FEATURE).is_some_and(|level| *level > 0), unsupported.collect()))
+}
+
+async fn read_once(mut places: Places, addresses: &Addresses, surveyed: &Procedure) -> Result<Topology, Failure> {
+    let logins = places.logins.clone();
+    let not_yet = |error: ToolError| logins.check().map_or_else(failed, |()| Failure::NotYet(error.0));
+    let (cluster_id, nodes) = self::nodes(&mut places, addresses, &surveyed.node_ids()).await.map_err(not_yet)?;
+    if cluster_id != surveyed.cluster_id {
+        return Err(failed(format!("The inventory leads to cluster {cluster_id}, not {}.", surveyed.cluster_id)));
+    }
+    let mut procedure = surveyed.clone();
+    procedure.nodes = nodes.clone();
+    let cluster = Cluster::at(&procedure, places).map_err(failed)?;
+    let status = cluster.status(procedure.voters().next().is_some()).await?;
+    let leader = status.active_controller.and_then(|id| nodes.get(&id)?.voter_address.as_deref());
+    let (has_dynamic_quorum, unsupported_features) = match leader.filter(|_| procedure.is_move()) {
+        Some(address) => features(&cluster.places, address).await.map_err(not_yet)?,
+        None if procedure.is_move() && status.phase >= Phase::Final => {
+            return Err(Failure::NotYet("the quorum has no leader".to_owned()));
+        }
+        None => (false, Vec::new()),
+    };
+    Ok(Topology { nodes, status, has_dynamic_quorum, unsupported_features })
+}
+
+/// Waits for at most `timeout` until the cluster answers. It blocks.
+pub(super) fn read(
+    places: Places,
+    addresses: &Addresses,
+    surveyed: &Procedure,
+    timeout: Duration,
+) -> Result<Topology, Failure> {
+    let began = Instant::now();
+    loop {
+        match block_on(async { Ok(read_once(places.clone(), addresses, surveyed).await) }).map_err(failed)? {
+            Err(Failure::NotYet(_)) if began.elapsed() < timeout => std::thread::sleep(POLL_INTERVAL),
+            Err(Failure::NotYet(reason)) => return Err(failed(format!("{reason}\nSee kedge status."))),
+            result => return result,
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! The checks of a node before a rolling operation, and its properties file for Apache Kafka 4.
+
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+};
+
+use kedge_admin::kraft_properties;
+use kedge_client::tool::{ToolError, in_file, read_properties};
+use kedge_config::{DirectoryState, Properties, Verdict, judge_lines, kraft::NodeFile};
+use kedge_files::names::run::APACHE_4_FILE;
+use kedge_log::META_PROPERTIES;
+use kedge_migration::handover::ClusterFacts;
+use kedge_plan::{
+    rolling::{Change, Program},
+    steps::{Setup, Target},
+};
+
+use super::{apache, check, convert_for_apache_4, replace, self_contained, write_migration_file};
+use crate::{
+    host::rolling::settings,
+    protocol::{Job, TaskOutput},
+};
+
+const METADATA_DIR_KEY: &str = "metadata.log.dir";
+
+/// The node's settings in one file, with the overrides of its command line.
+struct Merged {
+    path: PathBuf,
+    properties: Properties,
+    file: NodeFile,
+}
+
+impl Merged {
+    /// Writes it to `dir`, with these entries in place of the file's own.
+    fn write(job: &Job, entries: &settings::Entries, dir: &Path) -> Result<Merged, ToolError> {
+        let mut job = job.clone();
+        let original = job.launch.properties_file.clone().expect("every process that is launched has one");
+        job.assignment.settings.clear();
+        if !entries.is_empty() {
+            let content = fs::read(&original).map_err(in_file(&original))?;
+            let edited = job.launch.properties_file.insert(dir.join("edited.properties"));
+            replace(edited, &settings::edited(&content, entries).map_err(ToolError::new)?)?;
+        }
+        let path = write_migration_file(&job, dir)?;
+        let mut properties = read_properties(&path)?;
+        properties.settle_directories(DirectoryState::under).map_err(in_file(&original))?;
+        Ok(Merged { file: NodeFile::read(&properties).map_err(in_file(&original))?, path, properties })
+    }
+
+    /// Where the node keeps the metadata log.
+    fn metadata_dir(&self) -> Option<PathBuf> {
+        let own = self.properties.get(METADATA_DIR_KEY).map(str::trim).filter(|dir| !dir.is_empty());
+        own.map(PathBuf::from).or_else(|| self.file.log_dirs.first().cloned())
+    }
+}
+
+/// Changes nothing. A node that has been changed already is checked too, because it may be the one that does not start.
+pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let dir = tempfile::tempdir()?;
+    let program = job.assignment.program().expect("the procedure has one for each node");
+    let entries = settings::wanted(change, &job.assignment.settings);
+    // A node that does not start with the new settings must be able to get others.
+    let present = (job.setup == Setup::Original).then(|| Merged::write(job, &settings::Entries::new(), dir.path()));
+    let (present, new) = (present.transpose()?, Merged::write(job, &entries, dir.path())?);
+    check_node_id(job, present.as_ref().unwrap_or(&new))?;
+    match change {
+        Change::Configure { set, unset, .. } => {
+            if let Some(key) = set.union(unset).find(|key| job.launch.overrides.contains_key(*key)) {
+                return Err(ToolError(format!("its command line overrides {key}, so its file has no effect on that")));
+            }
+            check_directories(job, present.as_ref(), &new)?;
+            review_keys(set, program, &new, output)?;
+        }
+        Change::Move { to: Target::Apache4 } => {
+            check::review_for_apache_4(&new.file, output)?;
+            let (home, version) = (job.assignment.host.kafka_4_home.display(), apache::check_kafka_4(job)?);
+            output.service.notes.push(format!("{home} is Apache Kafka {version}, and its JVM starts."));
+        }
+        Change::Move { to: Target::Kedge } => {
+            check::check_options(job, false, output)?;
+            check::review_for_kedge(job, &new.properties, &new.file, output)?;
+        }
+        Change::Restart { .. } | Change::Upgrade => {}
+    }
+    let runs_kedge = program.is_kedge() || *change == Change::Move { to: Target::Kedge };
+    if runs_kedge { check::check_with_kedge(job, &new.path) } else { Ok(()) }
+}
+
+/// The inventory may lead to another node's service.
+fn check_node_id(job: &Job, merged: &Merged) -> Result<(), ToolError> {
+    let dirs: Vec<PathBuf> = merged.file.log_dirs.iter().cloned().chain(merged.metadata_dir()).collect();
+    match kraft_properties::stored_node_id(&dirs, &job.assignment.cluster_id)? {
+        Some(id) if id == job.assignment.node_id => Ok(()),
+        Some(id) => Err(ToolError(format!("this service is node {id}; check its entries in the inventory"))),
+        None => Err(ToolError::new("the log directories in its properties file have no meta.properties")),
+    }
+}
+
+/// A node without one of its directories would start empty, and a roll would do that to every replica.
+fn check_directories(job: &Job, present: Option<&Merged>, new: &Merged) -> Result<(), ToolError> {
+    let is_used = |dir: &Path| dir.join(META_PROPERTIES).exists();
+    let new_dirs: Vec<PathBuf> = new.file.log_dirs.iter().filter_map(|dir| dir.canonicalize().ok()).collect();
+    let is_dropped = |dir: &&PathBuf| is_used(dir) && dir.canonicalize().is_ok_and(|dir| !new_dirs.contains(&dir));
+    if let Some(dir) = present.iter().flat_map(|it| &it.file.log_dirs).find(is_dropped) {
+        return Err(ToolError(format!(
+            "it would lose the replicas in {}. Move them to another log directory, and remove that one by hand",
+            dir.display()
+        )));
+    }
+    let real_metadata_dir = |merged: &Merged| merged.metadata_dir().and_then(|dir| dir.canonicalize().ok());
+    let has_metadata_log = new.file.is_kraft || job.assignment.node.voter_address.is_some();
+    if present.is_some_and(|present| has_metadata_log && real_metadata_dir(present) != real_metadata_dir(new)) {
+        return Err(ToolError(format!(
+            "it would lose its metadata log, which is in {METADATA_DIR_KEY}, or else in the first log directory"
+        )));
+    }
+    match new.file.log_dirs.iter().find(|dir| new.file.is_kraft && !is_used(dir) && job.assignment.node.is_broker()) {
+        Some(dir) => Err(ToolError(format!("{} is not formatted; see kedge storage format", dir.display()))),
+        None => Ok(()),
+    }
+}
+
+/// Warns of keys that will have no effect. Kedge checks its own settings, but Apache Kafka has no command for that.
+fn review_keys(
+    keys: &BTreeSet<String>,
+    program: &Program,
+    new: &Merged,
+    output: &mut TaskOutput,
+) -> Result<(), ToolError> {
+    for line in judge_lines(&new.properties, &[]).into_iter().filter(|line| keys.contains(&line.key)) {
+        match line.verdict {
+            Verdict::Unknown(_) | Verdict::NotUsed { .. } => {}
+            Verdict::NoEffect(_) | Verdict::NotYet(_) if program.is_kedge() => {}
+            _ => continue,
+        }
+        output.warnings.push(format!("{} is {}", line.key, line.verdict));
+    }
+    let rejected = new.file.review(&kraft_properties::own_jaas_sections()).rejected_values;
+    let is_new = |value: &&String| value.split(' ').next().is_some_and(|key| keys.contains(key));
+    match rejected.iter().find(is_new).filter(|_| !program.is_kedge()) {
+        Some(value) => Err(ToolError(format!("Apache Kafka would reject the value of {value}"))),
+        None => Ok(()),
+    }
+}
+
+/// Checks the node once more, because its stop may be hours after the preview. `cluster` is for the move to Apache Kafka 4,
+/// while Kedge leads the quorum. After that, the node keeps the file that was written before.
+pub(super) fn stage(job: &Job, cluster: Option<&ClusterFacts>, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let change = job.assignment.change().expect("only a rolling operation has this task");
+    let path = job.assignment.files_dir().join(APACHE_4_FILE);
+    match (change, cluster) {
+        (Change::Move { to: Target::Apache4 }, Some(cluster)) => {
+            let dir = tempfile::tempdir()?;
+            let merged = Merged::write(job, &settings::Entries::new(), dir.path())?;
+            check_node_id(job, &merged)?;
+            let converted = Properties::parse(&convert_for_apache_4(&merged.path, cluster, output)?);
+            replace(&path, self_contained::text_of(&converted.map_err(ToolError::new)?, true)?.as_bytes())
+        }
+        (Change::Move { to: Target::Apache4 }, None) => read_properties(&path).map(drop),
+        _ => check(job, change, output),
+    }
+}

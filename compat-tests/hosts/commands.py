@@ -37,8 +37,8 @@ def cluster_id():
     return KAFKA1.shell("sed -n s/^cluster.id=//p /var/lib/kafka/disk1/meta.properties")
 
 
-def plan(options):
-    shutil.copy(os.environ["KEDGE_BIN"], HOME / "kedge")
+def plan(options, binary=None):
+    shutil.copy(binary or os.environ["KEDGE_BIN"], HOME / "kedge")
     shutil.rmtree(PLAN, ignore_errors=True)
     command(f"./kedge migrate plan --zookeeper kafka1:2181/kafka --out plan {options}", codes=(0, 2))
     (HOME / "ssh_config").write_text("User deploy\n")

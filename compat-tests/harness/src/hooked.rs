@@ -14,7 +14,7 @@ use std::{
 use kedge_real_parts::{ClassPath, JavaTool, KedgeProcess, ManagedProcess, TestSite, ToolOutput};
 use serde_json::Value;
 
-pub use self::events::{Events, RUN_TIME, show_event};
+pub use self::events::{Events, RUN_TIME, run_with_kills, show_event};
 use self::reaper::Reaper;
 use crate::SOON;
 
@@ -113,6 +113,21 @@ impl Hooked {
         assert!(matches!(output.exit_code(), Some(0 | 2)), "{output:?}");
         self.cluster_id =
             serde_json::from_str::<Value>(&output.stdout).unwrap()["cluster_id"].as_str().unwrap().to_owned();
+        self.complete_inventory();
+    }
+
+    /// Runs `kedge rolling inventory`, and completes its file.
+    pub fn write_inventory(&mut self, cluster_id: &str) {
+        self.tool("rolling inventory --out plan").success().unwrap();
+        let text = fs::read_to_string(self.path("plan/inventory.properties")).unwrap();
+        let id = |line: &str| line.strip_prefix("node.")?.split_once('.')?.0.parse().ok();
+        let brokers = self.node_ids();
+        self.voters = text.lines().filter_map(id).filter(|id| !brokers.contains(id)).map(|id| (id, String::new())).collect();
+        cluster_id.clone_into(&mut self.cluster_id);
+        self.complete_inventory();
+    }
+
+    fn complete_inventory(&self) {
         let dir = self.site.directory().display();
         self.append(
             "plan/inventory.properties",
@@ -186,28 +201,48 @@ impl Hooked {
         KedgeProcess::run(&self.site, line.split(' ').chain(["--bootstrap-server", &self.bootstrap]), SOON).unwrap()
     }
 
-    fn run_arguments(&self, options: &str) -> Vec<String> {
-        let line = format!("migrate run plan --execute --cluster {} --quiet-period 0 {options}", self.cluster_id);
+    fn run_arguments(&self, command: &str, options: &str) -> Vec<String> {
+        let line = format!("{command} plan --execute --cluster {} --quiet-period 0 {options}", self.cluster_id);
         line.split_whitespace().map(str::to_owned).collect()
     }
 
     /// Runs the plan, and asserts the exit code and some words of the output.
     #[track_caller]
     pub fn run(&self, options: &str, exit_code: i32, words: &str) {
-        let output = KedgeProcess::run(&self.site, self.run_arguments(options), RUN_TIME).unwrap();
+        self.run_command("migrate run", options, exit_code, words);
+    }
+
+    /// The same for `kedge rolling`, with the operation and its options.
+    #[track_caller]
+    pub fn rolling(&self, arguments: &str, exit_code: i32, words: &str) {
+        self.run_command(&format!("rolling {arguments}"), "", exit_code, words);
+    }
+
+    #[track_caller]
+    fn run_command(&self, command: &str, options: &str, exit_code: i32, words: &str) {
+        let output = KedgeProcess::run(&self.site, self.run_arguments(command, options), RUN_TIME).unwrap();
         println!("{}{}", output.stdout, output.stderr);
         assert!(
             output.exit_code() == Some(exit_code) && output.stdout.contains(words),
-            "{options}: {:?}",
+            "{command} {options}: {:?}",
             output.exit_code()
         );
     }
 
     /// Starts a run with `--json`, without waiting.
     pub fn start_run(&self, options: &str) -> ManagedProcess {
+        self.start_command("migrate run", options)
+    }
+
+    /// The same for `kedge rolling`.
+    pub fn start_rolling(&self, arguments: &str) -> ManagedProcess {
+        self.start_command(&format!("rolling {arguments}"), "")
+    }
+
+    fn start_command(&self, command: &str, options: &str) -> ManagedProcess {
         // Each process appends to this log.
         fs::write(self.site.log_file("run"), "").unwrap();
-        let arguments = self.run_arguments(&format!("--json {options}"));
+        let arguments = self.run_arguments(command, &format!("--json {options}"));
         KedgeProcess::start(&self.site, "run", arguments, self.site.directory()).unwrap()
     }
 

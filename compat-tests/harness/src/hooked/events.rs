@@ -1,9 +1,11 @@
 //! Follows the events of `kedge migrate run --json`.
 
 use std::{
-    fs::File,
+    collections::BTreeSet,
+    fs::{self, File},
     io::{BufRead as _, BufReader},
-    time::Duration,
+    thread::sleep,
+    time::{Duration, Instant},
 };
 
 use kedge_real_parts::{ManagedProcess, eventually};
@@ -75,4 +77,37 @@ pub fn show_event(event: &Value, say: impl Fn(&str)) {
         _ => return,
     };
     lines.lines().for_each(|line| say(&format!("   {line}")));
+}
+
+/// Kills the run at each event that no earlier run has reached, and repeats it. An event precedes and follows every action.
+pub fn run_with_kills(start: impl Fn() -> ManagedProcess, exit_code: i32) {
+    let mut seen = BTreeSet::new();
+    loop {
+        let mut run = start();
+        let began = Instant::now();
+        loop {
+            let status = run.exit_status();
+            let text = fs::read_to_string(run.log()).unwrap();
+            if let Some(status) = status {
+                println!("killed at {} events", seen.len());
+                return assert_eq!(status.code(), Some(exit_code), "{text}");
+            }
+            assert!(began.elapsed() < RUN_TIME, "{text}");
+            let count = seen.len();
+            let mut place = [Value::Null, Value::Null];
+            for event in text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
+                for (known, key) in
+                    place.iter_mut().zip(["step", "node_id"]).filter(|(_, key)| event.get(key).is_some())
+                {
+                    *known = event[key].clone();
+                }
+                assert!(event["event"] != "end" || event["exit_code"] == exit_code, "{text}");
+                seen.insert(format!("{place:?} {} {}", event["event"], event["command"]));
+            }
+            if seen.len() > count {
+                break run.kill_hard();
+            }
+            sleep(Duration::from_millis(2));
+        }
+    }
 }

@@ -46,3 +46,8 @@ fn each_kind_of_host_works_or_is_refused() {
 fn docker_containers_are_replaced() {
     run_scenario("containers");
 }
+
+#[test]
+fn a_cluster_on_the_last_release_is_upgraded_reconfigured_and_moved() {
+    run_scenario("rolling");
+}

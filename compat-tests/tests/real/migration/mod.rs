@@ -36,6 +36,7 @@ mod moving_partitions;
 mod offline;
 mod plan;
 mod preflight;
+mod rolling;
 mod runbook;
 mod wrong_zookeeper;
 mod zk_with_apache_controller;

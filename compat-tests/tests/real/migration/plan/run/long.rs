@@ -1,11 +1,5 @@
 //! Every route goes forward, back and to Apache Kafka 4, and runs are killed and disturbed.
 
-use std::{
-    collections::BTreeSet,
-    thread::sleep,
-    time::{Duration, Instant},
-};
-
 use kedge_harness::{
     builder::{ClusterBuilder, Route},
     cluster::{Shape, node_id},
@@ -17,37 +11,8 @@ use kedge_real_parts::{Properties, TestSite};
 
 use super::*;
 
-/// Kills the run at each event that no earlier run has reached, and repeats it. An event precedes and follows every action.
 fn run_with_kills(cluster: &Hooked, options: &str, exit_code: i32) {
-    let mut seen = BTreeSet::new();
-    loop {
-        let mut run = cluster.start_run(options);
-        let began = Instant::now();
-        loop {
-            let status = run.exit_status();
-            let text = fs::read_to_string(run.log()).unwrap();
-            if let Some(status) = status {
-                println!("{options}: killed at {} events", seen.len());
-                return assert_eq!(status.code(), Some(exit_code), "{text}");
-            }
-            assert!(began.elapsed() < RUN_TIME, "{text}");
-            let count = seen.len();
-            let mut place = [Value::Null, Value::Null];
-            for event in text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
-                for (known, key) in
-                    place.iter_mut().zip(["step", "node_id"]).filter(|(_, key)| event.get(key).is_some())
-                {
-                    *known = event[key].clone();
-                }
-                assert!(event["event"] != "end" || event["exit_code"] == exit_code, "{text}");
-                seen.insert(format!("{place:?} {} {}", event["event"], event["command"]));
-            }
-            if seen.len() > count {
-                break run.kill_hard();
-            }
-            sleep(Duration::from_millis(2));
-        }
-    }
+    hooked::run_with_kills(|| cluster.start_run(options), exit_code);
 }
 
 fn assert_original(cluster: &Hooked, brokers: &[i32], controllers: &[i32]) {

@@ -35,6 +35,7 @@ pub(super) struct Cluster<'a> {
 fn phase_of(status: &MigrationStatus) -> Phase {
     let last_recorded = status.recorded_phase();
     match status.state_without_hold() {
+        _ if status.is_created_in_kraft => Phase::Final,
         MigrationState::Final => Phase::Final,
         MigrationState::Dual => Phase::Dual,
         MigrationState::Blocked(_) if last_recorded == Some(MigrationPhase::Dual) => Phase::Dual,

@@ -98,8 +98,10 @@ impl Driver<'_> {
     pub fn finish_rolling(&mut self, outcome: Outcome) -> Result<String, Failure> {
         let procedure = self.procedure;
         let has_quorum = procedure.voters().next().is_some();
+        // It would create its topic again.
+        self.canary = None;
         // During a migration, the active controller has a canary too.
-        if self.canary.take().is_some() && (!has_quorum || self.cluster(true).is_ok_and(|it| it.phase >= Phase::Final))
+        if self.settings.has_canary && (!has_quorum || self.cluster(true).is_ok_and(|it| it.phase >= Phase::Final))
         {
             let delete = commands::current(self.settings, procedure).delete_canary();
             self.try_to_delete(delete, &format!("the topic {}", canary::TOPIC))?;

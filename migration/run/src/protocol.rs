@@ -24,7 +24,10 @@ use kedge_plan::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::inventory::{Host, Service};
+use crate::{
+    host::rolling::settings::Entries,
+    inventory::{Host, Service},
+};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Begins each response, because a login script may write to standard output too.
@@ -291,11 +294,13 @@ pub struct Job {
     pub current_file: Option<PathBuf>,
     /// For a check: the part of the node's directory that exists.
     pub anchor: Option<Anchor>,
+    /// For the check before a rolling operation goes back: the entries that the properties file gets again.
+    pub former_entries: Entries,
 }
 
 impl Job {
     pub fn new(assignment: Assignment, launch: Launch, setup: Setup, task: Task) -> Job {
-        Job { assignment, launch, setup, task, current_file: None, anchor: None }
+        Job { assignment, launch, setup, task, current_file: None, anchor: None, former_entries: Entries::new() }
     }
 }
 

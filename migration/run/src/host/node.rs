@@ -291,6 +291,7 @@ impl Node {
         } else {
             self.driver.boot_warnings(&job.launch)?
         };
+        job.former_entries = self.rolling().map(|node| node.former_entries()).transpose()?.unwrap_or_default();
         job.anchor = self.assignment.files_dir().ancestors().find_map(anchor);
         let mut output = match unit {
             Some(unit) => unit.perform_check(job)?,

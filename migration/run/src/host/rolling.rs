@@ -35,7 +35,7 @@ use super::{
     service::{Driver, ServiceStatus},
     store::{Store, Stored},
 };
-use crate::protocol::{Assignment, Launch, ServiceView};
+use crate::protocol::{Assignment, Check, Job, Launch, ServiceView, Task};
 
 /// What a host stores about a rolling operation, besides the intent and the journal.
 #[derive(Clone, Serialize, Deserialize)]
@@ -136,6 +136,10 @@ impl RollingNode<'_> {
             return Ok(false);
         }
         settings::has(launch, &record.baseline()?.file, &self.entries_of(record.baseline()?, setup))
+    }
+
+    pub(super) fn former_entries(&self) -> Result<settings::Entries, HostError> {
+        Ok(record_of(&self.store.read()?).baseline.as_ref().map(|it| it.entries.clone()).unwrap_or_default())
     }
 
     fn entries_of(&self, baseline: &Baseline, setup: Setup) -> settings::Entries {
@@ -258,6 +262,12 @@ impl RollingNode<'_> {
         }
         self.update(|record| record.applied = None)?;
         let baseline = record.baseline()?;
+        if setup == Setup::Original && settings::has_log_dirs(&baseline.entries) {
+            // Only now that the node is stopped does it create no further replica.
+            let task = Task::Check(Check { is_prepared: false, is_going_back: true });
+            let job = Job::new(self.assignment.clone(), launch.clone(), setup, task);
+            self.driver.perform(Job { former_entries: baseline.entries.clone(), ..job })?;
+        }
         settings::replace(launch, &baseline.file, &self.entries_of(baseline, setup))?;
         let mut start = self.starts(record, baseline, launch).choose(setup)?;
         if let Some((path, text)) = start.script.as_ref().zip(start.text.take()) {

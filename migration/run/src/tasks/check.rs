@@ -34,7 +34,7 @@ pub(super) fn check(
 ) -> Result<(), ToolError> {
     let assignment = &job.assignment;
     if is_going_back {
-        return check_original(job);
+        return check_original(job).and_then(|()| rolling::check_former_directories(job));
     }
     if let Some(anchor) = job.anchor.as_ref().filter(|anchor| files::anchor(&anchor.path).as_ref() != Some(anchor)) {
         return Err(ToolError(format!(

@@ -62,8 +62,11 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
     let program = job.assignment.program().expect("the procedure has one for each node");
     let entries = settings::wanted(change, &job.assignment.settings);
     // A node that does not start with the new settings must be able to get others.
-    let present = (job.setup == Setup::Original).then(|| Merged::write(job, &settings::Entries::new(), dir.path()));
-    let (present, new) = (present.transpose()?, Merged::write(job, &entries, dir.path())?);
+    let present = match Merged::write(job, &settings::Entries::new(), dir.path()) {
+        Err(_) if job.setup == Setup::Changed => None,
+        present => Some(present?),
+    };
+    let new = Merged::write(job, &entries, dir.path())?;
     check_node_id(job, present.as_ref().unwrap_or(&new))?;
     match change {
         Change::Configure { set, unset, .. } => {
@@ -98,17 +101,37 @@ fn check_node_id(job: &Job, merged: &Merged) -> Result<(), ToolError> {
     }
 }
 
+fn check_none_is_dropped(present: &Merged, new: &Merged, is_needed: impl Fn(&Path) -> bool) -> Result<(), ToolError> {
+    let new_dirs: Vec<PathBuf> = new.file.log_dirs.iter().filter_map(|dir| dir.canonicalize().ok()).collect();
+    let is_dropped = |dir: &&PathBuf| is_needed(dir) && dir.canonicalize().is_ok_and(|dir| !new_dirs.contains(&dir));
+    match present.file.log_dirs.iter().find(is_dropped) {
+        Some(dir) => Err(ToolError(format!(
+            "it would lose the replicas in {}. Move them to another log directory, and remove that one by hand",
+            dir.display()
+        ))),
+        None => Ok(()),
+    }
+}
+
+/// A log directory that the change has added may have replicas by now.
+pub(super) fn check_former_directories(job: &Job) -> Result<(), ToolError> {
+    if !settings::has_log_dirs(&job.former_entries) {
+        return Ok(());
+    }
+    let dir = tempfile::tempdir()?;
+    let present = Merged::write(job, &settings::Entries::new(), dir.path())?;
+    let is_replica = |entry: &fs::DirEntry| entry.path().is_dir() && entry.file_name() != "lost+found";
+    // A directory that cannot be read may have some.
+    let has_replicas =
+        |dir: &Path| dir.read_dir().map_or(true, |mut entries| entries.any(|it| it.as_ref().map_or(true, is_replica)));
+    check_none_is_dropped(&present, &Merged::write(job, &job.former_entries, dir.path())?, has_replicas)
+}
+
 /// A node without one of its directories would start empty, and a roll would do that to every replica.
 fn check_directories(job: &Job, present: Option<&Merged>, new: &Merged) -> Result<(), ToolError> {
     let is_used = |dir: &Path| dir.join(META_PROPERTIES).exists();
-    let new_dirs: Vec<PathBuf> = new.file.log_dirs.iter().filter_map(|dir| dir.canonicalize().ok()).collect();
-    let is_dropped = |dir: &&PathBuf| is_used(dir) && dir.canonicalize().is_ok_and(|dir| !new_dirs.contains(&dir));
-    if let Some(dir) = present.iter().flat_map(|it| &it.file.log_dirs).find(is_dropped) {
-        return Err(ToolError(format!(
-            "it would lose the replicas in {}. Move them to another log directory, and remove that one by hand",
-            dir.display()
-        )));
-    }
+    // An empty one is refused too, because new replicas go there first.
+    present.iter().try_for_each(|present| check_none_is_dropped(present, new, is_used))?;
     let real_metadata_dir = |merged: &Merged| merged.metadata_dir().and_then(|dir| dir.canonicalize().ok());
     let has_metadata_log = new.file.is_kraft || job.assignment.node.voter_address.is_some();
     if present.is_some_and(|present| has_metadata_log && real_metadata_dir(present) != real_metadata_dir(new)) {

@@ -27,6 +27,10 @@ pub(crate) fn wanted(change: &Change, values: &BTreeMap<String, String>) -> Entr
     set.chain(unset.iter().map(|key| (key.clone(), None))).collect()
 }
 
+pub(crate) fn has_log_dirs(entries: &Entries) -> bool {
+    entries.contains_key("log.dirs") || entries.contains_key("log.dir")
+}
+
 fn parse(content: &[u8]) -> Result<Properties, HostError> {
     Properties::from_bytes(content).or_else(|error| refuse(format!("its properties file cannot be read: {error}")))
 }

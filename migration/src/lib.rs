@@ -32,7 +32,7 @@
 //! - [`switch`]: which metadata source a broker starts with, and whether it can safely switch to the other.
 //! - [`handover`]: the checks of `kedge handover check`, before Apache Kafka 4 replaces Kedge.
 //! - [`dynamic_configs`]: the dynamic broker configs that a converted properties file must repeat.
-//! - [`node_api`]: the requests that Kedge's nodes and tools send each other.
+//! - [`node_api`]: the requests that Kedge's nodes and tools send each other. [`node_report`] has the answers for `kedge status`.
 //! - [`plural`]: a count with its noun, for messages.
 
 pub mod apache_brokers;
@@ -47,6 +47,7 @@ pub mod guard_rails;
 pub mod handover;
 mod monitor;
 pub mod node_api;
+pub mod node_report;
 pub mod plural;
 pub mod readiness;
 pub mod reconcile;

@@ -27,6 +27,7 @@ use crate::{
         BrokerFacts, ClusterFacts,
         voters::{VoterCommand, VoterFacts},
     },
+    node_report::{NodeReport, PartitionTable},
     readiness::Problem,
     state::MigrationState,
     verify::Proof,
@@ -38,6 +39,10 @@ use crate::{
 pub enum NodeRequest {
     /// Any node: who it is.
     Describe,
+    /// Any node that [has it](NodeDescription::has_report): its condition, and the nodes that it knows.
+    Report,
+    /// The same nodes: all partitions, as the node's metadata has them.
+    Partitions,
     /// A broker: the clients that use API versions which Apache Kafka 4 has dropped.
     Census,
     /// Any node: connect and authenticate to others as in a migration, and report the failures.
@@ -108,6 +113,8 @@ impl NodeRequest {
         match self {
             // A node asks for the status to show it on its dashboard.
             NodeRequest::Describe
+            | NodeRequest::Report
+            | NodeRequest::Partitions
             | NodeRequest::Status
             | NodeRequest::Balance(BalanceRequest::Traffic | BalanceRequest::Logs) => {
                 &[Operation::ClusterAction, Operation::Describe]
@@ -188,6 +195,10 @@ impl ConnectionTests {
 pub enum NodeReply {
     /// To [`NodeRequest::Describe`].
     Described(Box<NodeDescription>),
+    /// To [`NodeRequest::Report`].
+    Report(Box<NodeReport>),
+    /// To [`NodeRequest::Partitions`].
+    Partitions(PartitionTable),
     /// To [`NodeRequest::Census`].
     Census {
         /// Those that it has seen since its start.
@@ -366,6 +377,9 @@ pub struct NodeDescription {
     /// Always true. A controller of 0.2.0 refuses `kedge migrate undo` unless every node says so.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub supports_undo: bool,
+    /// It answers [`NodeRequest::Report`] and [`NodeRequest::Partitions`]. A node closes the connection on a request that it does not know.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_report: bool,
     /// `zookeeper.connect` in a controller's properties file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zookeeper_connect: Option<String>,

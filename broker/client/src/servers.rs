@@ -7,16 +7,28 @@ use kedge_config::host_and_port;
 
 use crate::Error;
 
+/// The entries of a comma-separated list, each with its host and port.
+fn entries(servers: &str) -> impl Iterator<Item = Result<(&str, String, u16), Error>> {
+    servers.split(',').map(str::trim).filter(|word| !word.is_empty()).map(|word| {
+        let invalid = || Error::InvalidConfig(format!("Invalid url in bootstrap.servers: {word}"));
+        let (host, port) = host_and_port(word).filter(|(_, port)| *port != 0).ok_or_else(invalid)?;
+        // Java clients also treat an empty host as localhost.
+        Ok((word, if host.is_empty() { "localhost".to_owned() } else { host }, port))
+    })
+}
+
+/// [`resolve`] without a DNS query, for a command that must not wait for one.
+pub fn parse(servers: &str) -> Result<Vec<String>, Error> {
+    entries(servers).map(|entry| entry.map(|(_, host, port)| address(&host, port))).collect()
+}
+
 /// Parses a comma-separated list, and skips hosts that do not resolve, with a warning. Returns `HOST:PORT` entries, with brackets around
 /// an IPv6 address.
 pub fn resolve(servers: &str) -> Result<Vec<String>, Error> {
     let mut found = Vec::new();
-    for word in servers.split(',').map(str::trim).filter(|word| !word.is_empty()) {
-        let invalid = || Error::InvalidConfig(format!("Invalid url in bootstrap.servers: {word}"));
-        let (host, port) = host_and_port(word).filter(|(_, port)| *port != 0).ok_or_else(invalid)?;
-        // Java clients also treat an empty host as localhost.
-        let host = if host.is_empty() { "localhost" } else { &host };
-        match (host, port).to_socket_addrs().ok().and_then(|mut addresses| addresses.next()) {
+    for entry in entries(servers) {
+        let (word, host, port) = entry?;
+        match (&*host, port).to_socket_addrs().ok().and_then(|mut addresses| addresses.next()) {
             // Use the resolved IPv6 address, because only the system knows the numeric ID of a scope.
             Some(address) if host.contains(':') => found.push(address.to_string()),
             // Keep the host name, because its address may change while the tool runs.

@@ -1,4 +1,4 @@
-//! The admin port: `/metrics`, `/healthz`, `/readyz`, `/ui`, `/v1/migration` and Strimzi's `/v1/broker-state` and `/v1/ready`.
+//! The admin port: `/metrics`, `/healthz`, `/readyz`, `/ui`, `/v1/status`, `/v1/migration` and Strimzi's `/v1/broker-state` and `/v1/ready`.
 //! It is read-only, and speaks HTTP/1.1.
 
 use std::{fmt, io, sync::Arc};
@@ -28,16 +28,19 @@ pub enum Page {
     /// Only on a controller.
     Migration,
     Dashboard,
+    /// The health of the cluster.
+    Status,
 }
 
 /// Every path.
-pub const ROUTES: [(&str, Page); 7] = [
+pub const ROUTES: [(&str, Page); 8] = [
     ("/metrics", Page::Metrics),
     ("/healthz", Page::Health),
     ("/readyz", Page::Serving),
     ("/v1/ready", Page::Ready),
     ("/v1/broker-state", Page::BrokerState),
     ("/v1/migration", Page::Migration),
+    ("/v1/status", Page::Status),
     ("/ui", Page::Dashboard),
 ];
 
@@ -64,27 +67,39 @@ pub struct Admin {
     pub serving: Box<dyn Fn() -> Health + Send + Sync>,
     /// `/v1/migration`: the state of the migration as JSON; none unless the node is a controller now.
     pub migration: Box<dyn Fn() -> Option<String> + Send + Sync>,
-    /// `/ui`.
+    /// `/ui` and `/v1/status`.
     pub dashboard: LivePage,
+}
+
+/// The health of the cluster, in both forms.
+#[derive(Clone, Debug)]
+pub struct Views {
+    /// `/ui`.
+    pub html: Bytes,
+    /// `/v1/status`.
+    pub json: Bytes,
 }
 
 /// A page that another task renders on demand.
 #[derive(Debug)]
 pub struct LivePage {
-    /// The latest version.
-    pub content: watch::Receiver<Bytes>,
+    /// None while the latest version is too old.
+    pub content: watch::Receiver<Option<Views>>,
     /// Asks for a new one.
     pub wanted: Arc<Notify>,
 }
 
 impl LivePage {
-    /// The next version. None if the task has ended.
-    async fn next(&self) -> Option<Bytes> {
+    /// The latest version if it is recent, or else the next. None if the task has ended.
+    pub(crate) async fn current(&self) -> Option<Views> {
         let mut content = self.content.clone();
-        content.mark_unchanged();
-        self.wanted.notify_one();
-        content.changed().await.ok()?;
-        Some(content.borrow().clone())
+        loop {
+            if let Some(views) = content.borrow_and_update().clone() {
+                return Some(views);
+            }
+            self.wanted.notify_one();
+            content.changed().await.ok()?;
+        }
     }
 }
 
@@ -172,7 +187,12 @@ async fn answer(admin: Arc<Admin>, method: &Method, path: &str) -> Response {
         Some(Page::Migration) => {
             (admin.migration)().map_or_else(not_found, |status| typed(StatusCode::OK, "application/json", status))
         }
-        Some(Page::Dashboard) => admin.dashboard.next().await.map_or_else(not_found, dashboard),
+        Some(Page::Dashboard) => admin.dashboard.current().await.map_or_else(not_found, |it| dashboard(it.html)),
+        Some(Page::Status) => admin
+            .dashboard
+            .current()
+            .await
+            .map_or_else(not_found, |it| typed(StatusCode::OK, "application/json", it.json)),
         None => not_found(),
     }
 }
@@ -209,7 +229,7 @@ mod tests {
             health: Box::new(health),
             serving: Box::new(serving),
             migration: Box::new(move || is_ready.then(|| "{}".to_owned())),
-            dashboard: LivePage { content: watch::channel(Bytes::new()).1, wanted: Arc::default() },
+            dashboard: LivePage { content: watch::channel(None).1, wanted: Arc::default() },
         }
     }
 

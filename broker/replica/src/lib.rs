@@ -20,6 +20,7 @@
 //! - `relay`: forwards produced records to a partition's leader on another broker.
 //! - `transactions`: the partition operations that transactions need.
 //! - `delete_records`: advances the log start offset on all replicas.
+//! - `condition`: the replicas that need attention, for `kedge status`.
 //! - [`api`]: handlers for requests to a leader.
 //! - [`link`]: this broker's requests to the controller.
 //!
@@ -58,6 +59,7 @@ mod background;
 mod byte_rate;
 mod cells;
 mod cleaner;
+mod condition;
 mod config;
 mod context;
 mod delete_records;
@@ -116,6 +118,7 @@ use tokio::{sync::watch, task::JoinHandle};
 
 pub use cells::{ImageCell, LinkCell, Linked, Published, SourceStamp};
 pub use cleaner::CleanerConfig;
+pub use condition::{DamagedReplica, ReplicaCondition};
 pub use config::{ReplicaConfig, ScrubConfig};
 pub use dynamic_configs::{broker_config, unapplied_configs};
 pub use kedge_log::{Guard, ProducerEntry};

@@ -193,6 +193,8 @@ fn outcome_unknown(why: &str) -> String {
 fn name_of(reply: &NodeReply) -> &'static str {
     match reply {
         NodeReply::Described(_) => "a node description",
+        NodeReply::Report(_) => "a node report",
+        NodeReply::Partitions(_) => "a list of partitions",
         NodeReply::Tried { .. } => "connection test results",
         NodeReply::ControllerRole(_) => "the state of a broker's controller role",
         NodeReply::Status(_) => "a migration status",

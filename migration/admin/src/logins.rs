@@ -56,7 +56,7 @@ impl LoginArgs {
     }
 
     /// The file of `--controller-config`, or else of its environment variable.
-    fn controller_config(&self) -> Option<PathBuf> {
+    pub fn controller_config(&self) -> Option<PathBuf> {
         let variable = variables::get(variables::CONTROLLER_CONFIG).filter(|_| !self.is_for_brokers);
         self.controller_config.clone().or(variable.map(PathBuf::from))
     }

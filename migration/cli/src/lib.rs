@@ -1,4 +1,4 @@
-//! The commands that Kedge has in addition to Apache Kafka's tools: [`migrate`], [`rolling`], [`handover`], [`explain`] and [`balance`].
+//! The commands that Kedge has in addition to Apache Kafka's tools: [`status`], [`migrate`], [`rolling`], [`handover`], [`explain`] and [`balance`].
 //!
 //! A command asks the nodes and prints the answer. The decisions are made elsewhere: by the active controller (`kedge_migration`), or in
 //! `kedge_plan`, `kedge_run`, `kedge_offline` and `kedge_rehearsal`.
@@ -14,3 +14,4 @@ mod interrupt;
 pub mod migrate;
 mod output;
 pub mod rolling;
+pub mod status;

@@ -11,6 +11,9 @@ use kedge_migration::node_api::ProblemView;
 use kedge_report::{exit_code::Exit, view};
 use serde::Serialize;
 
+/// Moves the cursor home and clears the terminal.
+pub(crate) const CLEAR: &str = "\x1b[H\x1b[2J";
+
 /// The `--json` option of such a command.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct OutputArgs {

@@ -5,7 +5,7 @@
 "use strict";
 
 const PAUSE_MS = 1000;
-const TIMEOUT_MS = 6000;
+const TIMEOUT_MS = 8000;
 
 /**
  * @param {Document} page

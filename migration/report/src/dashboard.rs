@@ -1,4 +1,5 @@
-//! The page at `/ui`. It is complete without its script, which only fetches it again and replaces the parts that have changed.
+//! The page at `/ui`: the health of the cluster, which `kedge_health` renders, and the migration if there is one.
+//! The page is complete without its script, which only fetches it again and replaces the parts that have changed.
 //!
 //! The admin port has no authentication. Free text from the controller can contain topic names and principals, so it appears only
 //! with [`Dashboard::shows_names`]. Without that, the page is built from codes, counts and the operators' own commands.
@@ -9,7 +10,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_metadata_state::{BrokerId, TimestampMs, sidecar::MigrationPhase};
 use kedge_migration::{
     node_api::{MigrationStatus, ProblemView},
-    state::{CREATED_IN_KRAFT, MigrationState},
+    state::MigrationState,
 };
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest as _, Sha256};
@@ -54,6 +55,17 @@ pub struct Dashboard {
     pub contact: Contact,
 }
 
+/// The part of the page that every cluster has.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterPart {
+    /// Such as `healthy`.
+    pub health: &'static str,
+    /// When the cluster was asked.
+    pub checked_at_ms: TimestampMs,
+    /// Its `section` elements.
+    pub sections: Markup,
+}
+
 /// See [`Dashboard::contact`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Contact {
@@ -62,25 +74,20 @@ pub enum Contact {
     /// This broker knows no controllers.
     #[default]
     NoQuorum,
-    /// No active controller answered, for these reasons.
-    Failed(Vec<String>),
+    /// No active controller answered.
+    Failed,
 }
 
 impl Dashboard {
     /// The whole page.
-    pub fn page(&self) -> String {
+    pub fn page(&self, cluster: &ClusterPart) -> String {
         let mut known = self.status.clone().filter(|_| self.contact != Contact::NoQuorum);
         if let Some((_, status)) = known.as_mut().filter(|_| !self.shows_names) {
             status.hide_principals();
         }
         let known = known.as_ref();
         let status = known.map(|(_, status)| status).filter(|status| !status.is_created_in_kraft);
-        let state = match (known, &self.contact) {
-            (Some((_, status)), _) if status.is_created_in_kraft => "none",
-            (Some((_, status)), _) => status.state.name(),
-            (None, Contact::NoQuorum) => "zk",
-            (None, _) => "unknown",
-        };
+        let state = status.map(|status| status.state.name()).or((self.contact == Contact::NoQuorum).then_some("zk"));
         let page = html! {
             (DOCTYPE)
             html lang="en" {
@@ -88,20 +95,24 @@ impl Dashboard {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     link rel="icon" href="data:,";
-                    title { (state) " · Kedge migration" }
+                    title { (cluster.health) @if let Some(state) = state { " · " (state) } " · Kedge" }
                     style { (PreEscaped(STYLE)) }
                 }
                 body {
                     p #lost .banner role="alert" hidden {}
                     header {
-                        h1 #title data-live { "Migration to KRaft " span #state .state { (state) } }
+                        h1 #title data-live { "Cluster " span #health .state .(cluster.health) { (cluster.health) } }
                         p #origin .muted data-live {
-                            "Cluster " (self.cluster_id) " · served by node " (self.node_id)
-                            @if let Some((at_ms, _)) = known { " · status of " (time_of_day(*at_ms)) " UTC" }
+                            (self.cluster_id) " · served by node " (self.node_id)
+                            " · status of " (time_of_day(cluster.checked_at_ms)) " UTC"
                         }
                     }
-                    div #notices data-live { (self.notices(known.map(|(_, status)| status))) }
                     main #main {
+                        (cluster.sections)
+                        @if let Some(state) = state {
+                            h1 #migration .across-all data-live { "Migration to KRaft " span #state .state { (state) } }
+                            div #notices .across-all data-live { (self.notices(known)) }
+                        }
                         @if let Some(status) = status { (self.sections(status)) }
                     }
                     footer .muted {
@@ -115,7 +126,7 @@ impl Dashboard {
         page.into_string()
     }
 
-    fn notices(&self, status: Option<&MigrationStatus>) -> Markup {
+    fn notices(&self, known: Option<&(TimestampMs, MigrationStatus)>) -> Markup {
         html! {
             @match &self.contact {
                 Contact::Answered => {}
@@ -123,14 +134,12 @@ impl Dashboard {
                     "This broker runs on ZooKeeper and has not been told of a quorum. The migration appears here after "
                     code { "kedge migrate start" } ". To choose a route, run " code { "kedge migrate plan" } "."
                 }
-                Contact::Failed(reasons) => p .banner role="alert" {
+                Contact::Failed => p .banner role="alert" {
                     strong { "! No active controller answers this node." }
-                    @if status.is_some() { " The page shows the last status that it received." }
-                    @if self.shows_names { " " (reasons.join("; ")) }
+                    @if let Some((at_ms, _)) = known { " This is the migration's status of " (time_of_day(*at_ms)) " UTC." }
                 }
             }
-            @if let Some(status) = status {
-                @if status.is_created_in_kraft { p .notice { "Nothing to show: " (CREATED_IN_KRAFT) "." } }
+            @if let Some((_, status)) = known {
                 @if let MigrationState::Holding(reason) = &status.state {
                     p #hold .notice { strong { "On hold: " } span .text { (reason) } }
                 }

@@ -42,6 +42,15 @@ pub fn date_and_time(at_ms: i64) -> String {
     format!("{date} {}", time_of_day(at_ms))
 }
 
+/// `1536` as `1.5 KiB`.
+pub fn size(size_bytes: u64) -> String {
+    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
+    match units.into_iter().find(|(shift, _)| size_bytes >= 1 << shift) {
+        Some((shift, unit)) => format!("{:.1} {unit}", size_bytes as f64 / (1_u64 << shift) as f64),
+        None => format!("{size_bytes} B"),
+    }
+}
+
 /// [`span`] of a measured duration.
 pub fn millis(ms: u64) -> String {
     span(i64::try_from(ms).unwrap_or(i64::MAX))

@@ -7,7 +7,7 @@ use kedge_migration::{
 use serde_json::json;
 
 use crate::{
-    dashboard::{Contact, Dashboard},
+    dashboard::{ClusterPart, Contact, Dashboard},
     document::Report,
     summary,
 };
@@ -58,8 +58,9 @@ fn status(state: &str) -> MigrationStatus {
 }
 
 fn page(status: MigrationStatus, shows_names: bool) -> String {
-    let contact = Contact::Failed(vec!["User:mallory".to_owned()]);
-    Dashboard { shows_names, status: Some((5000, status)), contact, ..Dashboard::default() }.page()
+    let contact = Contact::Failed;
+    Dashboard { shows_names, status: Some((5000, status)), contact, ..Dashboard::default() }
+        .page(&ClusterPart::default())
 }
 
 #[test]
@@ -137,7 +138,8 @@ fn on_a_secured_cluster_the_next_command_names_the_client_files() {
         let status = Some((5000, status(state)));
         let (are_brokers_secured, are_controllers_secured) = (is_secured, is_secured);
         let contact = Contact::Answered;
-        Dashboard { status, contact, are_brokers_secured, are_controllers_secured, ..Dashboard::default() }.page()
+        Dashboard { status, contact, are_brokers_secured, are_controllers_secured, ..Dashboard::default() }
+            .page(&ClusterPart::default())
     };
     assert!(page("dual", true).contains(" --command-config $COMMAND_CONFIG --controller-config $CONTROLLER_CONFIG"));
     assert!(!page("dual", false).contains("--command-config"));

@@ -105,6 +105,8 @@ impl MigrationHandle {
                 Some(Err(reason)) => refused(&[Problem::new(codes::NOT_COMPARABLE, [reason])]),
             }),
             NodeRequest::Describe
+            | NodeRequest::Report
+            | NodeRequest::Partitions
             | NodeRequest::Census
             | NodeRequest::Try(_)
             | NodeRequest::Arm(_)

@@ -53,7 +53,7 @@ use self::{
 };
 use crate::{
     metrics::{CanaryFigures, MigrationView},
-    node::{Common, Environment, MigrationHooks, description},
+    node::{Common, Environment, MigrationHooks, description, report},
     quorum::{static_quorum::needs_static_quorum, voters::Voters},
 };
 
@@ -435,6 +435,7 @@ pub(crate) struct ControllerNodeApi {
     pub(crate) files: FileSecurity,
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) started_ms: TimestampMs,
+    pub(crate) clock: kedge_net::clock::SharedClock,
     /// The name of the controller listener.
     pub(crate) listener_name: String,
     pub(crate) voters: Voters,
@@ -456,6 +457,11 @@ impl ControllerNodeApi {
         };
         match (migration, request) {
             (_, NodeRequest::Describe) => NodeReply::Described(Box::new(self.describe())),
+            (_, NodeRequest::Report) => {
+                let report = report::of_controller(&self.raft, self.voters.addresses(), self.clock.now_ms());
+                NodeReply::Report(Box::new(report))
+            }
+            (_, NodeRequest::Partitions) => report::partitions(&self.raft.metadata_log().image()),
             (_, NodeRequest::Try(asked)) => {
                 NodeReply::Tried { closed: self.nodes.try_connections(&asked, &self.voters.addresses()).await }
             }

@@ -6,8 +6,11 @@ use std::sync::{
 };
 
 use kedge_cluster::lifecycle::BrokerState;
-use kedge_config::KafkaConfig;
+use kedge_collector::Target;
+use kedge_config::{KafkaConfig, SecurityProtocol};
+use kedge_health::facts::Given;
 use kedge_metadata_state::{BrokerId, Image};
+use kedge_migration::node_report::registered_brokers;
 use kedge_monitoring::{agents::Agents, http::RunningPort};
 use kedge_net::blocking::may_block;
 use kedge_report::dashboard::Dashboard;
@@ -61,7 +64,7 @@ pub(crate) fn start(
             migration: Box::new(move || {
                 current(&asked).map(|controller| controller.answering.status_json(shows_names))
             }),
-            dashboard: start_dashboard(config, cluster_id, common, zookeeper, controller),
+            dashboard: start_dashboard(config, cluster_id, common, broker, zookeeper, controller),
         }
     });
     let ports = admin_http::start(admin, agents.endpoints).map_err(|source| StartupError::Bind {
@@ -77,12 +80,13 @@ fn start_dashboard(
     config: &KafkaConfig,
     cluster_id: &str,
     common: &Common,
+    broker: Option<&RunningBroker>,
     zookeeper: Option<&ZooKeeperParts>,
     controller: &CurrentController,
 ) -> LivePage {
     let is_secured = |name: &String| {
         let protocol = config.listener_security_protocol_map.get(name);
-        protocol.is_some_and(|protocol| *protocol != kedge_config::SecurityProtocol::Plaintext)
+        protocol.is_some_and(|protocol| *protocol != SecurityProtocol::Plaintext)
     };
     // Without `controller.listener.names`, `kedge migrate prepare` secures the listener like the inter-broker listener.
     let controller_listener = config.controller_listener_names.first().unwrap_or(&config.inter_broker_listener_name);
@@ -94,8 +98,42 @@ fn start_dashboard(
         shows_names: config.kedge_dashboard_show_names,
         ..Dashboard::default()
     };
+    let Dashboard { are_brokers_secured, are_controllers_secured, .. } = dashboard;
     let known = known_controllers(config, common, zookeeper);
-    dashboard::start(dashboard, controller.clone(), known, common.clock.clone())
+    let (image, controller) = (broker.map(|broker| broker.services.image.clone()), controller.clone());
+    let (cluster_id, listener_name) = (cluster_id.to_owned(), config.inter_broker_listener_name.clone());
+    let security_protocol = config.listener_security_protocol_map.get(&listener_name).copied();
+    let to_brokers = common.security.to_brokers.clone();
+    let target = move || {
+        let (mut controllers, to_controllers) = known();
+        controllers
+            .extend(current(&controller).into_iter().flat_map(|it| it.answering.voters.addresses().into_values()));
+        // A dedicated controller finds the brokers in the answers of the controllers.
+        let registered = image.as_ref().map(|image| registered_brokers(&image.load().image, Some(&listener_name)));
+        let listeners = registered.into_iter().flatten().flat_map(|(_, broker)| broker.listeners);
+        let given = Given {
+            cluster_id: Some(cluster_id.clone()),
+            brokers: listeners.map(|listener| listener.address.into()).collect(),
+            controllers: controllers.into_iter().map(Into::into).collect(),
+            expects_quorum: false,
+            // The node does not know the operator's files.
+            command_config: are_brokers_secured.then(|| "$COMMAND_CONFIG".to_owned()),
+            controller_config: match (are_brokers_secured, are_controllers_secured) {
+                (_, true) => Some("$CONTROLLER_CONFIG".to_owned()),
+                (true, false) => Some("/dev/null".to_owned()),
+                (false, false) => None,
+            },
+        };
+        Target {
+            given,
+            to_brokers: to_brokers.clone(),
+            to_controllers,
+            security_protocol: security_protocol.unwrap_or(SecurityProtocol::Plaintext),
+            listener_name: Some(listener_name.clone()),
+            zookeeper: None,
+        }
+    };
+    dashboard::start(dashboard, target, common.clock.clone())
 }
 
 /// The probe for liveness: that of the broker, if the node has one.

@@ -1,39 +1,43 @@
-//! The content of `/ui`. A node that is not the active controller fetches the status from it, with the node's own credentials.
+//! The content of `/ui` and `/v1/status`. The node asks the cluster as `kedge status` does, with its own credentials.
 //!
-//! The admin port has no authentication, so requests for the page must not multiply the load on the controller. One task fetches the
-//! status, only while the page is being viewed, and all viewers share the result.
+//! The admin port has no authentication, so requests must not multiply the load on the cluster. One task asks, only while somebody wants
+//! the result, and all viewers share that result for two seconds.
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
-use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use kedge_migration::node_api::{MigrationStatus, NodeReply, NodeRequest};
-use kedge_net::{clock::SharedClock, connector::SharedConnector, node_api};
+use kedge_collector::Target;
+use kedge_health::status::Status;
+use kedge_net::{blocking::may_block_in_each_step, clock::SharedClock};
 use kedge_report::dashboard::{Contact, Dashboard};
 use tokio::{
     sync::{Notify, watch},
-    time::{sleep, timeout},
+    time::sleep,
 };
 
-use crate::{
-    admin_http::LivePage,
-    quorum::voters::KnownControllers,
-    roles::controller::{CurrentController, current},
-};
+use crate::admin_http::{LivePage, Views};
 
-/// The shortest time between two updates.
-const UPDATE_PAUSE: Duration = Duration::from_millis(500);
-/// How long the search for the active controller may take. The page's script waits for longer.
-const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a result is served. It is also the shortest pause between two rounds.
+const LIFETIME: Duration = Duration::from_secs(2);
 
-/// Starts the task, which ends when the page is dropped.
+/// Starts the task, which ends when the page is dropped. `target` has the nodes that this one knows at the moment.
 pub(super) fn start(
-    mut dashboard: Dashboard,
-    own: CurrentController,
-    known: KnownControllers,
+    dashboard: Dashboard,
+    target: impl Fn() -> Target + Send + 'static,
     clock: SharedClock,
 ) -> LivePage {
-    let (sender, content) = watch::channel(Bytes::new());
+    let ask = move || {
+        let (target, clock) = (target(), clock.clone());
+        // Heartbeats share these threads, and a round goes over all partitions.
+        may_block_in_each_step(async move { kedge_collector::status(&target, kedge_collector::TIMEOUT, &*clock).await })
+    };
+    share(dashboard, ask)
+}
+
+fn share<F: Future<Output = Status> + Send>(
+    mut dashboard: Dashboard,
+    ask: impl Fn() -> F + Send + 'static,
+) -> LivePage {
+    let (sender, content) = watch::channel(None);
     let wanted = Arc::new(Notify::new());
     let page = LivePage { content, wanted: wanted.clone() };
     tokio::spawn(async move {
@@ -42,58 +46,63 @@ pub(super) fn start(
                 () = wanted.notified() => {}
                 () = sender.closed() => return,
             }
-            dashboard.contact = match find_status(&own, &known).await {
-                Ok(status) => {
-                    dashboard.status = Some((clock.now_ms(), status));
-                    Contact::Answered
-                }
-                Err(contact) => contact,
-            };
-            sender.send_replace(dashboard.page().into());
-            sleep(UPDATE_PAUSE).await;
+            let status = ask().await;
+            sender.send_replace(Some(render(&mut dashboard, status)));
+            sleep(LIFETIME).await;
+            sender.send_replace(None);
         }
     });
     page
 }
 
-async fn find_status(own: &CurrentController, known: &KnownControllers) -> Result<MigrationStatus, Contact> {
-    if let Some(status) = current(own).map(|parts| parts.answering.status()).filter(|status| status.is_active) {
-        return Ok(status);
+fn render(dashboard: &mut Dashboard, mut status: Status) -> Views {
+    dashboard.contact = match status.migration_status.take().filter(|it| it.is_active) {
+        Some(migration) => {
+            dashboard.status = Some((status.checked_at_ms, *migration));
+            Contact::Answered
+        }
+        None => match &status.quorum {
+            None if status.mode.is_some() => Contact::NoQuorum,
+            // Apache Kafka leads it, and knows nothing of Kedge's migration.
+            Some(quorum) if quorum.leader.is_some() && status.handover.is_some() => {
+                dashboard.status = None;
+                Contact::Failed
+            }
+            _ => Contact::Failed,
+        },
+    };
+    if !dashboard.shows_names {
+        status.hide_names();
     }
-    let (addresses, connector) = known();
-    if addresses.is_empty() {
-        return Err(Contact::NoQuorum);
-    }
-    let mut problems = Vec::new();
-    let found = timeout(SEARCH_TIMEOUT, ask_all(&connector, addresses, &mut problems)).await;
-    found.ok().flatten().ok_or(Contact::Failed(problems))
+    Views { html: dashboard.page(&kedge_health::page::part(&status)).into(), json: status.to_json().into() }
 }
 
-/// Asks these controllers at once, and also the leader that they name, which a dynamic quorum may have added.
-async fn ask_all(
-    connector: &SharedConnector,
-    mut addresses: Vec<String>,
-    problems: &mut Vec<String>,
-) -> Option<MigrationStatus> {
-    let ask = |address: String| async move {
-        node_api::call::<_, NodeReply>(connector, &address, &NodeRequest::Status, SEARCH_TIMEOUT).await
-    };
-    let mut answers: FuturesUnordered<_> = addresses.iter().cloned().map(ask).collect();
-    while let Some(answer) = answers.next().await {
-        match answer {
-            Ok(NodeReply::Status(status)) if status.is_active => return Some(*status),
-            Ok(NodeReply::Status(status)) => {
-                if let Some((_, leader)) = status.leader.filter(|(_, leader)| !addresses.contains(leader)) {
-                    addresses.push(leader.clone());
-                    answers.push(ask(leader));
-                }
-            }
-            Ok(NodeReply::Refused { problems: refusals }) => {
-                problems.extend(refusals.into_iter().flat_map(|refusal| refusal.places));
-            }
-            Ok(_) => {}
-            Err(error) => problems.push(error.to_string()),
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use futures_util::future::join_all;
+    use kedge_health::facts::Facts;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn viewers_share_one_round_and_without_them_there_is_none() {
+        let rounds = Arc::new(AtomicUsize::new(0));
+        let counted = rounds.clone();
+        let page = share(Dashboard::default(), move || {
+            counted.fetch_add(1, Ordering::Relaxed);
+            async { Status::of(&Facts::default()) }
+        });
+        sleep(LIFETIME * 10).await;
+        assert_eq!(rounds.load(Ordering::Relaxed), 0);
+        // 100 viewers, each of which asks 100 times in ten lifetimes.
+        for _ in 0..100 {
+            assert!(join_all((0..100).map(|_| page.current())).await.iter().all(Option::is_some));
+            sleep(LIFETIME / 10).await;
         }
+        sleep(LIFETIME * 100).await;
+        let count = rounds.load(Ordering::Relaxed);
+        assert!((9..=12).contains(&count), "{count}");
     }
-    None
 }

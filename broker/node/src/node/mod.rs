@@ -5,6 +5,7 @@ mod environment;
 pub mod free_memory;
 pub(crate) mod listeners;
 pub mod log_dirs;
+pub(crate) mod report;
 pub(crate) mod threads;
 
 use std::sync::Arc;
@@ -90,6 +91,7 @@ pub(crate) fn description(node_id: BrokerId, cluster_id: &str, started_ms: Times
         started_ms,
         metadata_versions: MetadataVersion::supported_levels(),
         supports_undo: true,
+        has_report: true,
         ..Default::default()
     }
 }

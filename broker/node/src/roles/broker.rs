@@ -29,14 +29,10 @@ use kedge_metadata_store::{Registration, membership::Membership};
 use kedge_migration::{
     codes,
     node_api::{MetadataAuthority, NodeDescription, NodeReply, NodeRequest},
+    node_report::NodeReport,
     readiness::Problem,
 };
-use kedge_net::{
-    blocking::elsewhere,
-    connector::SharedConnector,
-    dispatch::ApiTable,
-    listener::{Census, RunningListener},
-};
+use kedge_net::{blocking::elsewhere, connector::SharedConnector, dispatch::ApiTable, listener::RunningListener};
 use kedge_protocol::ApiKey;
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
 use tokio::{sync::watch, task::JoinHandle};
@@ -49,6 +45,7 @@ use crate::{
         Common, Environment, description, list_old_clients,
         listeners::{Bound, bind_broker_listeners, serve_clients},
         log_dirs::{add_registered_directory_ids, directory_id},
+        report,
     },
     quorum::new_metadata_log::{self, QuorumMatch},
     recovery::{
@@ -144,7 +141,7 @@ pub(crate) async fn start(
     let is_listed = when_listed(&services, loaded);
     for (listener, socket) in sockets {
         let mut apis = handlers::broker_apis(&services);
-        serve_description(&mut apis, &services, common.broker_census.clone(), started_ms);
+        serve_description(&mut apis, &services, common, started_ms);
         recovery::api::serve_on_broker(&mut apis, services.clone(), common);
         apis.hold_until(is_listed.clone(), [ApiKey::KEDGE_NODE]);
         listeners.push(serve_clients(socket, listener, apis, config, common)?);
@@ -236,11 +233,20 @@ pub(crate) fn follow(
 }
 
 /// Serves the node API of a broker with `process.roles`. It only reports on itself, and refuses the migration commands.
-fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, census: Arc<Census>, started_ms: TimestampMs) {
-    let services = services.clone();
-    serve_node_api(apis, move |request, _| {
+fn serve_description(apis: &mut ApiTable, services: &Arc<Broker>, common: &Common, started_ms: TimestampMs) {
+    let (services, census, fault) = (services.clone(), common.broker_census.clone(), common.metadata_fault.subscribe());
+    serve_node_api(apis, move |request, context| {
         ready(match request {
             NodeRequest::Describe => NodeReply::Described(Box::new(describe(&services, started_ms))),
+            NodeRequest::Report => {
+                let (image, fault) = (services.image.load().image, fault.borrow().clone());
+                NodeReply::Report(Box::new(NodeReport {
+                    voters: services.config.controller_quorum_voters.clone(),
+                    bootstrap_controllers: services.config.controller_quorum_bootstrap_servers.clone(),
+                    ..report::of_broker(&services.replicas, &image, &context.listener_name, fault.as_ref())
+                }))
+            }
+            NodeRequest::Partitions => report::partitions(&services.image.load().image),
             NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&census) },
             NodeRequest::HandoverBroker => handover::broker_facts(
                 &services.config,

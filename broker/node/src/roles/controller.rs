@@ -179,6 +179,7 @@ pub(crate) async fn start(
         files: files(config, &common.zookeeper),
         nodes,
         started_ms: common.clock.now_ms(),
+        clock: common.clock.clone(),
         voters: voters.clone(),
         listener_name: listener.name.clone(),
         raft: raft.clone(),

@@ -556,6 +556,7 @@ pub(crate) async fn start(
         balance: balance::start(config, &embedded.controller, common),
         replicas: services.replicas.clone(),
         census: common.broker_census.clone(),
+        metadata_fault: common.metadata_fault.subscribe(),
     });
     let admission = Admission {
         membership: &booted.membership,

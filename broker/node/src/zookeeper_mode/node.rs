@@ -7,6 +7,7 @@ use kedge_balance::report::{BalanceRequest, BalanceResponse};
 use kedge_cluster::{
     controller_link::zookeeper::ZooKeeperLink,
     metadata_source::{
+        SourceFault,
         rpc::RpcInlet,
         switch::{ControllerView, SwitchProgress},
     },
@@ -24,9 +25,10 @@ use kedge_migration::{
         ARMED_ALREADY, ConnectionTests, MetadataAuthority, NodeDescription, NodeReply, NodeRequest, ProblemView,
         SettingsCommand,
     },
+    node_report::NodeReport,
     readiness::Problem,
 };
-use kedge_net::{context::Principal, dispatch::ApiTable, listener::Census};
+use kedge_net::{blocking::may_block, context::Principal, dispatch::ApiTable, listener::Census};
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use kedge_zookeeper::{ZooKeeperMember, follow::Follow};
 use tokio::sync::watch;
@@ -38,7 +40,7 @@ use super::{
 };
 use crate::{
     migration::handover,
-    node::{description, list_old_clients},
+    node::{description, list_old_clients, report},
     roles::balance,
     security::{authorizer::serve_node_api, own_logins::Caller},
 };
@@ -66,6 +68,7 @@ pub(super) struct NodeServices {
     pub(super) balance: BalanceHandle,
     pub(super) replicas: Arc<ReplicaManager>,
     pub(super) census: Arc<Census>,
+    pub(super) metadata_fault: watch::Receiver<Option<SourceFault>>,
 }
 
 fn refused(code: Code, place: String) -> NodeReply {
@@ -97,6 +100,8 @@ impl NodeServices {
                 refused(codes::NOT_AUTHORIZED, place)
             }
             NodeRequest::Describe => NodeReply::Described(Box::new(self.describe(caller))),
+            NodeRequest::Report => NodeReply::Report(Box::new(self.report(listener_name))),
+            NodeRequest::Partitions => report::partitions(&self.image.load().image),
             NodeRequest::Census => NodeReply::Census { clients: list_old_clients(&self.census) },
             NodeRequest::HandoverBroker => {
                 handover::broker_facts(&self.config, &self.image.load().image, &self.logs, &self.census)
@@ -160,10 +165,28 @@ impl NodeServices {
         Some((id, Endpoint::for_nodes(&listeners, listener_name)?.address()))
     }
 
+    fn report(&self, listener_name: &str) -> NodeReport {
+        let (image, fault) = (self.image.load().image, self.metadata_fault.borrow().clone());
+        let mut report = report::of_broker(&self.replicas, &image, listener_name, fault.as_ref());
+        report.voters = boot::voters(&self.config, &self.files);
+        let is_on_zookeeper = self.link.load().broker_epoch.authority == Authority::ZooKeeper;
+        if let Some(broker) = report.broker.as_mut().filter(|_| is_on_zookeeper) {
+            let view = self.controller_view.borrow().clone();
+            broker.is_zookeeper_connected = Some(view.is_current);
+            broker.zookeeper_controller = view.controller.broker_id().filter(|_| view.is_current);
+        }
+        report
+    }
+
     fn describe(&self, caller: Caller<'_>) -> NodeDescription {
         let authority = self.link.load().broker_epoch.authority;
+        let watches = self.logs.disk_watches();
         let is_version_1 = |dir: &&kedge_log::LogDirInfo| {
-            let properties = MetaProperties::read(&OsFileSystem, &dir.path).ok().flatten();
+            // `kedge status` asks in order to learn of a disk that hangs.
+            let properties = match watches.iter().any(|(path, watch)| *path == dir.path && watch.is_stalled()) {
+                true => dir.meta_properties.clone(),
+                false => may_block(|| MetaProperties::read(&OsFileSystem, &dir.path)).ok().flatten(),
+            };
             properties.is_none_or(|properties| !properties.is_from_zookeeper_mode())
         };
         let blocked = self.progress.blocked().into_iter().map(|problem| {

@@ -3,6 +3,7 @@
 pub(super) const KEDGE: &str = r"Examples:
   kedge migrate plan --zookeeper zk1:2181/kafka
   kedge server config/server.properties
+  kedge status --bootstrap-server localhost:9092
   kedge topics --bootstrap-server localhost:9092 --list";
 
 pub(super) const SERVER: &str = r"Examples:
@@ -187,6 +188,17 @@ pub(super) const MIGRATE: &str = r"Examples:
 
 The variables KEDGE_BOOTSTRAP_CONTROLLER, KEDGE_ZOOKEEPER, KEDGE_COMMAND_CONFIG and KEDGE_CONTROLLER_CONFIG stand in for the options
 of the same names. With --from or --bootstrap-server, the first two are ignored.";
+
+pub(super) const STATUS: &str = r"Examples:
+  kedge status --bootstrap-server kafka1:9092,kafka2:9092
+  kedge status --bootstrap-controller ctl1:9093,ctl2:9093 --watch
+  kedge status --plan plan --json
+
+It works with Kedge and with Apache Kafka, changes nothing, and answers within five seconds. It needs Describe on the
+cluster. Apache Kafka brokers also require Describe and DescribeConfigs on all topics, and in ZooKeeper mode
+DescribeConfigs on the cluster. The command connects to the brokers, and to the controller listeners or ZooKeeper.
+
+Exit codes: 0 healthy, 2 warning, 3 critical, 4 unknown: a part could not be checked.";
 
 pub(super) const SAFE_TO_RESTART: &str = r"Example:
   kedge safe-to-restart 2 --bootstrap-server kafka1:9092,kafka2:9092 --wait

@@ -13,7 +13,10 @@ const KEDGE: &[Group] = &[
     ("Topics and records", "topics produce consume groups transactions get-offsets delete-records"),
     ("Configs and security", "configs acls delegation-tokens"),
     ("Place partitions", "balance reassign leader-election"),
-    ("Manage the cluster", "cluster metadata-quorum features broker-api-versions log-dirs scrub dump-log"),
+    (
+        "Manage the cluster (begin with: kedge status)",
+        "status cluster metadata-quorum features broker-api-versions log-dirs scrub dump-log",
+    ),
     ("Measure performance", "producer-perf-test consumer-perf-test e2e-latency"),
 ];
 

@@ -24,6 +24,7 @@ use kedge_migration_cli::{
     handover::{self, HandoverCommand},
     migrate::{self, MigrateCommand, safe_to_restart::SafeToRestartArgs},
     rolling::{self, RollingCommand},
+    status::{self, StatusArgs},
 };
 use kedge_tools::{
     ToolError,
@@ -157,6 +158,9 @@ enum Command {
     /// Replaces Kedge with Apache Kafka 4, and takes the quorum back.
     #[command(subcommand, after_help = examples::HANDOVER)]
     Handover(HandoverCommand),
+    /// Shows the health of a cluster: its nodes, quorum, partitions and disks, and its problems with what to do next.
+    #[command(after_help = examples::STATUS)]
+    Status(StatusArgs),
     /// Checks that restarting a broker or a controller keeps all partitions writable and the quorum's majority.
     #[command(after_help = examples::SAFE_TO_RESTART)]
     SafeToRestart(SafeToRestartArgs),
@@ -193,7 +197,7 @@ pub fn main() -> ExitCode {
             let _ = error.print();
             let has_own_codes = matches!(
                 std::env::args().nth(1).as_deref(),
-                Some("migrate" | "rolling" | "handover" | "safe-to-restart")
+                Some("migrate" | "rolling" | "handover" | "safe-to-restart" | "status")
             );
             let usage = if has_own_codes { kedge_report::exit_code::Exit::Usage.code() } else { 1 };
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
@@ -234,6 +238,11 @@ pub fn main() -> ExitCode {
         Command::Rolling(command) => {
             kedge_api::descriptors::raise_limit();
             rolling::main(&command)
+        }
+        Command::Status(args) => {
+            // It connects to all nodes at once.
+            kedge_api::descriptors::raise_limit();
+            status::main(&args)
         }
         Command::SafeToRestart(args) => migrate::main(&MigrateCommand::SafeToRestart(args), |_| ()),
         Command::Handover(command) => handover::main(&command),

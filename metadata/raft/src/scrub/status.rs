@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 
 /// A file that a scrub has not found intact.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,8 @@ pub struct DamagedFile {
 pub struct ScrubStatus {
     requests_count: u64,
     answered_count: u64,
+    /// When the last scrub ended.
+    pub ended_at: Option<Instant>,
     /// What the last scrub has read.
     pub size_bytes: u64,
     /// Damaged files that have been replaced.
@@ -61,6 +63,7 @@ impl Scrubs {
     pub(super) fn finish(&self, before: &ScrubStatus, size_bytes: u64, repaired_count: u64, damage: Vec<DamagedFile>) {
         self.0.send_modify(|status| {
             status.answered_count = before.requests_count;
+            status.ended_at = Some(Instant::now());
             status.size_bytes = size_bytes;
             status.repaired_count += repaired_count;
             status.damage = damage;

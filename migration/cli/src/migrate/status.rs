@@ -21,12 +21,10 @@ use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_report::{exit_code::Exit, summary, view};
 
 use super::ConnectionArgs;
-use crate::output::print_json;
+use crate::output::{CLEAR, print_json};
 
 /// The refresh interval of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(1);
-/// Moves the cursor home and clears the terminal.
-const CLEAR: &str = "\x1b[H\x1b[2J";
 /// With more brokers than this, a screen that is redrawn lists only those that need attention.
 const BROKERS_REDRAWN: usize = 8;
 /// How many of the latest timeline entries are shown.

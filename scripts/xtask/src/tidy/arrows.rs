@@ -31,6 +31,8 @@ const INSPECT: &str = "kedge-inspect";
 const OFFLINE: &str = "kedge-offline";
 const REHEARSAL: &str = "kedge-rehearsal";
 const REPORT: &str = "kedge-report";
+const HEALTH: &str = "kedge-health";
+const COLLECTOR: &str = "kedge-collector";
 const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
 const SHELL: &str = "kedge-controller-shell";
@@ -70,9 +72,30 @@ const ARROWS: &[(&str, &[&str])] = &[
     (COORDINATOR, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA]),
     (SHELL, &[METRICS, BALANCE, CONTROLLER, STATE, STORE, NET, PROTOCOL, SECURITY, CLOCK]),
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
-    (TOOLS, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA]),
-    (ADMIN, &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, STORE, MIGRATION, INSPECT, REPORT, TREE_READER]),
-    (RUN, &[ADMIN, CLIENT, CONFIG, FILES, LOG, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, PROTOCOL, REPORT]),
+    (
+        TOOLS,
+        &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA, COLLECTOR, HEALTH, REPORT],
+    ),
+    (
+        ADMIN,
+        &[
+            CLIENT,
+            CONFIG,
+            SECURITY,
+            NET,
+            PROTOCOL,
+            LOG,
+            STATE,
+            STORE,
+            MIGRATION,
+            INSPECT,
+            REPORT,
+            TREE_READER,
+            COLLECTOR,
+            HEALTH,
+        ],
+    ),
+    (RUN, &[ADMIN, CLIENT, CONFIG, FILES, LOG, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, REPORT, COLLECTOR]),
     (PLAN, &[CONFIG, FILES, SECURITY, PROTOCOL, STATE, MIGRATION, INSPECT, REPORT]),
     (
         MIGRATION_CLI,
@@ -80,8 +103,10 @@ const ARROWS: &[(&str, &[&str])] = &[
             ADMIN,
             BALANCE,
             CLIENT,
+            COLLECTOR,
             CONFIG,
             FILES,
+            HEALTH,
             SECURITY,
             NET,
             PROTOCOL,
@@ -117,6 +142,8 @@ const ARROWS: &[(&str, &[&str])] = &[
         &[SECURITY, NET, STATE, STORE, CONTROLLER, SHELL, MIGRATION, INSPECT, REPORT, ZOOKEEPER, TREE_READER, RAFT],
     ),
     (REPORT, &[STATE, MIGRATION]),
+    (HEALTH, &[STATE, STORE, MIGRATION, REPORT]),
+    (COLLECTOR, &[CONFIG, HEALTH, INSPECT, MIGRATION, NET, PROTOCOL, SECURITY, STATE]),
     (MODEL_CHECK, &[CONTROLLER, MIGRATION, STORE, STATE, ZOOKEEPER]),
     (CLOCK, &[PROTOCOL]),
     (CONFIG_SCHEMA, &[STATE, PROTOCOL]),
@@ -150,6 +177,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             AUTHORIZER,
             BALANCE,
             CLUSTER,
+            COLLECTOR,
+            HEALTH,
             CONFIG,
             CONFIG_SCHEMA,
             CONTROLLER,

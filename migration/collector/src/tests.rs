@@ -1,0 +1,1 @@
+//! Rounds against made-up nodes.

@@ -1,0 +1,1 @@
+//! Statuses of made-up clusters.

@@ -2,6 +2,7 @@
 //! Apache Kafka has no such tool.
 
 mod controllers;
+mod last_scrub;
 mod report;
 
 use std::{
@@ -49,7 +50,7 @@ pub struct ScrubArgs {
     /// Broker IDs, separated by commas [default: all brokers that have a replica].
     #[arg(long, value_name = "IDS", value_delimiter = ',')]
     broker_list: Vec<i32>,
-    /// Starts no scrub, and shows the known damage and the progress of a scrub that is under way.
+    /// Starts no scrub, and shows the time of the last one, the known damage, and the progress of a scrub that is under way.
     #[arg(long)]
     describe: bool,
     /// Shows the damaged records of one partition that cannot be repaired. With --execute, removes them if every replica answers
@@ -86,6 +87,7 @@ pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
             broker_ids.into_iter().map(|id| Broker::new(id, &client, selection.clone())).collect();
         if args.describe {
             ask_all(&mut brokers, Action::Describe).await?;
+            last_scrub::write("broker", &brokers, out).await?;
         } else {
             ask_all(&mut brokers, Action::Start).await?;
             wait(&mut brokers, out, |replica| replica.pending_bytes().is_some()).await?;
@@ -117,6 +119,7 @@ async fn scrub_controllers(mut client: AdminClient, args: &ScrubArgs, out: &mut 
     }
     if args.describe {
         ask_all(&mut nodes, Action::Describe).await?;
+        last_scrub::write("controller", &nodes, out).await?;
     } else {
         ask_all(&mut nodes, Action::Start).await?;
         wait(&mut nodes, out, |files| files.pending_bytes().is_some()).await?;

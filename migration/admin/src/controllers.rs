@@ -5,7 +5,8 @@ use std::{
     time::Duration,
 };
 
-use kedge_client::{peer::Peer, servers, tool::ToolError};
+use kedge_client::tool::ToolError;
+use kedge_collector::link::{Limit, Link};
 use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
 use kedge_migration::{
     handover::ClusterFacts,
@@ -16,7 +17,6 @@ use kedge_net::{
     connector::SharedConnector,
     node_api::{NodeCallError, call, call_while_alive},
 };
-use kedge_protocol::ErrorCode;
 use kedge_report::view;
 use tokio::time::Instant;
 
@@ -228,22 +228,13 @@ pub async fn voters(
     connector: &SharedConnector,
     active_address: &str,
 ) -> Result<BTreeMap<BrokerId, String>, ToolError> {
-    let failed = |problem: &dyn std::fmt::Display| ToolError(format!("{active_address}: {problem}"));
-    let mut node = Peer::connect(connector, active_address, "kedge-migrate").await.map_err(|error| failed(&error))?;
-    let described = node.describe_quorum().await.map_err(|error| failed(&error))?;
-    let partition = described.topics.iter().flat_map(|topic| &topic.partitions).next();
-    let partition = partition.filter(|partition| ErrorCode(partition.error_code) == ErrorCode::NONE);
-    let partition = partition.ok_or_else(|| failed(&"the controller did not describe the quorum"))?;
-    let mut voters = BTreeMap::new();
-    for voter in &partition.current_voters {
-        let node = described.nodes.iter().find(|node| node.node_id == voter.replica_id);
-        let listener = node.and_then(|node| node.listeners.first());
-        let listener = listener.ok_or_else(|| {
-            failed(&format!("the controller does not know the address of voter {}", voter.replica_id))
-        })?;
-        voters.insert(voter.replica_id, servers::address(&listener.host, listener.port));
-    }
-    Ok(voters)
+    let mut link = Link::open(connector, active_address, Limit::Each(SILENCE_MAX)).await.map_err(ToolError::new)?;
+    let mut described = link.describe_quorum().await.map_err(ToolError::new)?;
+    let with_address = |id: &BrokerId| match described.addresses.remove(id) {
+        Some(address) => Ok((*id, address)),
+        None => Err(ToolError(format!("{active_address}: the controller does not know the address of voter {id}"))),
+    };
+    described.voters.keys().map(with_address).collect()
 }
 
 /// The finalized `metadata.version`, if the active controller reports it.

@@ -3,26 +3,17 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::join_all;
-use kedge_client::{admin::ANY_VERSION, peer::Peer, servers, tool::ToolError};
+use kedge_client::tool::ToolError;
+use kedge_collector::link::Link;
 use kedge_metadata_state::BrokerId;
-use kedge_migration::{
-    handover::voters::{Leader, Voter, VoterFacts, Voters},
-    node_api::{NodeReply, NodeRequest},
-};
-use kedge_net::{connector::SharedConnector, node_api::call};
-use kedge_protocol::{
-    ErrorCode,
-    messages::{DescribeClusterRequest, DescribeQuorumRequest, describe_quorum_request},
-};
+use kedge_migration::handover::voters::{Leader, Voter, VoterFacts, Voters};
+use kedge_net::connector::SharedConnector;
 
 use crate::{
     logins::Logins,
     places::Places,
-    voter::{Answer, VOTER_TIMEOUT, identify},
+    voter::{Answer, VOTER_LIMIT, identify},
 };
-
-/// DescribeCluster's EndpointType for controllers.
-const ENDPOINT_TYPE_CONTROLLERS: i8 = 2;
 
 /// The quorum, and how to reach its voters.
 pub struct Quorum {
@@ -97,7 +88,7 @@ impl Quorum {
             Some(Leader::Kedge(id)) => self.offsets_on_leader(id).await,
             _ => seen_by_apache_leader,
         };
-        for (id, offset) in seen.into_iter().filter(|(_, offset)| *offset >= 0) {
+        for (id, offset) in seen {
             survey.log_end_offsets.entry(id).or_insert(offset);
         }
         survey
@@ -106,12 +97,9 @@ impl Quorum {
     /// How far the Apache Kafka voters have fetched from a Kedge leader. It is only displayed, so a failure leaves it out.
     async fn offsets_on_leader(&self, leader_id: BrokerId) -> BTreeMap<BrokerId, i64> {
         let ask = async {
-            let mut peer = Peer::connect(&self.connector, &self.addresses[&leader_id], "kedge-handover").await.ok()?;
-            peer.describe_quorum().await.ok()
+            Link::open(&self.connector, &self.addresses[&leader_id], VOTER_LIMIT).await?.describe_quorum().await
         };
-        let described = tokio::time::timeout(VOTER_TIMEOUT, ask).await.ok().flatten().unwrap_or_default();
-        let voters = described.topics.into_iter().flat_map(|topic| topic.partitions).flat_map(|it| it.current_voters);
-        voters.map(|voter| (voter.replica_id, voter.log_end_offset)).collect()
+        ask.await.map(|described| described.log_end_offsets()).unwrap_or_default()
     }
 }
 
@@ -133,19 +121,14 @@ pub async fn voters_known_to(logins: &Logins, brokers: &[String]) -> Result<Vec<
 }
 
 async fn voters_of_broker(connector: &SharedConnector, address: &str) -> Result<Vec<String>, ToolError> {
+    let mut link = Link::open(connector, address, VOTER_LIMIT).await.map_err(ToolError::new)?;
     // Before the migration begins, only the brokers that `kedge migrate prepare` has visited know a quorum.
-    if let Ok(NodeReply::Described(broker)) = call(connector, address, &NodeRequest::Describe, VOTER_TIMEOUT).await
+    if let Ok(broker) = link.describe().await
         && !broker.voters_on_brokers.is_empty()
     {
         return Ok(broker.voters_on_brokers.into_values().collect());
     }
-    let partitions = vec![describe_quorum_request::PartitionData::default()];
-    let topic = describe_quorum_request::TopicData { topic_name: "__cluster_metadata".into(), partitions };
-    let request = |_| DescribeQuorumRequest { topics: vec![topic] };
-    let quorum =
-        Peer::connect(connector, address, "kedge-migrate").await?.call(ANY_VERSION, request, VOTER_TIMEOUT).await?;
-    let listeners = quorum.nodes.iter().filter_map(|node| node.listeners.first());
-    Ok(listeners.map(|listener| servers::address(&listener.host, i32::from(listener.port))).collect())
+    Ok(link.describe_quorum().await.map_err(ToolError::new)?.addresses.into_values().collect())
 }
 
 /// The cluster ID and the controllers, according to an Apache Kafka controller.
@@ -153,18 +136,12 @@ async fn registered_controllers(
     connector: &SharedConnector,
     address: &str,
 ) -> Result<(String, BTreeMap<BrokerId, String>), ToolError> {
-    let mut peer = Peer::connect(connector, address, "kedge-handover").await?;
-    let request = |_| DescribeClusterRequest { endpoint_type: ENDPOINT_TYPE_CONTROLLERS, ..Default::default() };
-    let described = peer.call(ANY_VERSION, request, VOTER_TIMEOUT).await?;
-    if described.error_code != ErrorCode::NONE.0 {
-        return Err(ToolError(format!("{address}: {}", ErrorCode(described.error_code).name())));
-    }
-    let addresses = described.brokers.iter().map(|node| (node.broker_id, servers::address(&node.host, node.port)));
-    let addresses: BTreeMap<BrokerId, String> = addresses.collect();
+    let mut link = Link::open(connector, address, VOTER_LIMIT).await.map_err(ToolError::new)?;
+    let (cluster_id, addresses) = link.controllers().await.map_err(ToolError::new)?;
     // Prefer the answer of a Kedge voter: it knows the configured voters, which may differ from the registered controllers.
     for address in addresses.values() {
         if let Ok(Answer::Kedge(facts)) = identify(connector, address).await
-            && facts.cluster_id == described.cluster_id
+            && facts.cluster_id == cluster_id
         {
             return Ok((facts.cluster_id, facts.voters));
         }
@@ -172,5 +149,5 @@ async fn registered_controllers(
     if addresses.is_empty() {
         return Err(ToolError(format!("{address} knows no controllers yet")));
     }
-    Ok((described.cluster_id, addresses))
+    Ok((cluster_id, addresses))
 }

@@ -1,6 +1,7 @@
 //! Whether one node can be restarted now. It works for Apache Kafka too.
 //!
-//! `partitions`, `broker_view`, `quorum` and [`programs`] ask the cluster, and [`verdict`] decides.
+//! `partitions`, `broker_view`, `quorum` and [`programs`] ask the cluster, and [`verdict`] decides. They send the requests of
+//! `kedge status` (`kedge_collector::link`), but ask more: every replica's broker for its own view and its offsets.
 
 mod broker_view;
 mod partitions;
@@ -11,15 +12,15 @@ pub mod verdict;
 use std::time::Duration;
 
 use kedge_client::tool::ToolError;
+use kedge_collector::link::Limit;
 use kedge_metadata_state::BrokerId;
 use kedge_report::view;
 
 use self::verdict::{Facts, Partition, Quorum, Verdict};
 use crate::logins::Logins;
 
-const CLIENT_ID: &str = "kedge-migrate";
-/// A node that takes longer than this to answer does not count as in sync.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+/// A broker that takes longer than this to answer does not count as in sync.
+const BROKER_LIMIT: Limit = Limit::Each(Duration::from_secs(15));
 /// The maximum number of partitions in the text output. The JSON has all of them.
 const PARTITIONS_SHOWN: usize = 10;
 
@@ -30,10 +31,10 @@ pub async fn read_facts(
     brokers: &[String],
     controllers: Option<&[String]>,
 ) -> Result<Facts, ToolError> {
-    let cluster = partitions::Cluster::connect(&logins.brokers, brokers, node_id).await?;
+    let mut cluster = partitions::Cluster::connect(&logins.brokers, brokers, node_id).await?;
     // The quorum takes a second to measure, so the partitions come last and are the more recent.
     let quorum = match controllers {
-        Some(controllers) => quorum::read(logins, &cluster, controllers, node_id).await?,
+        Some(controllers) => quorum::read(logins, &mut cluster, controllers, node_id).await?,
         None => Quorum::None,
     };
     let broker = cluster.read_broker(node_id).await?;

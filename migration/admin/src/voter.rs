@@ -4,19 +4,21 @@ pub mod error;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use kedge_client::{admin::ANY_VERSION, peer::Peer};
+use kedge_collector::link::{Limit, Link};
+use kedge_health::facts::FailureKind;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
     handover::voters::VoterFacts,
     node_api::{NodeReply, NodeRequest},
 };
 use kedge_net::{connector::SharedConnector, node_api};
-use kedge_protocol::{ErrorCode, messages::VoteRequest};
+use kedge_protocol::ApiKey;
 
 use self::error::IdentifyError;
 
 /// How long a voter may take to answer.
 pub(crate) const VOTER_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const VOTER_LIMIT: Limit = Limit::Each(VOTER_TIMEOUT);
 /// The first version of Vote that supports pre-vote. It identifies Apache Kafka 4.
 const PRE_VOTE_VERSION: i16 = 2;
 
@@ -48,19 +50,14 @@ pub async fn identify(connector: &SharedConnector, address: &str) -> Result<Answ
 }
 
 async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, IdentifyError> {
-    let mut peer = Peer::connect(connector, address, "kedge-handover").await.map_err(no_answer)?;
-    let Some(vote_version) = peer.version::<VoteRequest>(ANY_VERSION) else {
+    let mut link = Link::open(connector, address, VOTER_LIMIT).await.map_err(no_answer)?;
+    let Some(vote_version) = link.version_of(ApiKey::VOTE) else {
         return Err(IdentifyError::NotAController(address.to_owned()));
     };
-    let described = peer.describe_quorum().await.map_err(no_answer)?;
-    if described.error_code != ErrorCode::NONE.0 {
-        return Err(no_answer(format!("{address}: {}", ErrorCode(described.error_code).name())));
-    }
-    // Only the leader describes the quorum without an error.
-    let mut partitions = described.topics.iter().flat_map(|topic| &topic.partitions);
-    let as_leader = partitions.find(|partition| partition.error_code == ErrorCode::NONE.0).map(|partition| {
-        let offsets = partition.current_voters.iter().map(|voter| (voter.replica_id, voter.log_end_offset));
-        (partition.leader_id, offsets.collect())
-    });
+    let as_leader = match link.describe_quorum().await {
+        Ok(described) => Some((described.leader_id, described.log_end_offsets())),
+        Err(failure) if failure.kind == FailureKind::NotLeader => None,
+        Err(failure) => return Err(no_answer(failure)),
+    };
     Ok(Answer::ApacheKafka { is_version_4: vote_version >= PRE_VOTE_VERSION, as_leader })
 }

@@ -277,7 +277,7 @@ impl Link {
         self.check("DescribeQuorum", response.error_code)?;
         let log = response.topics.iter().flat_map(|topic| &topic.partitions).next();
         let log = log.ok_or_else(|| self.failure(FailureKind::Failed, "the response to DescribeQuorum is empty"))?;
-        self.check("DescribeQuorum", log.error_code)?;
+        self.check("DescribeQuorum", log.error_code).map_err(|it| Failure { kind: FailureKind::NotLeader, ..it })?;
         let progress = |it: &ReplicaState| {
             let [log_end_offset, last_fetch_ms] =
                 [it.log_end_offset, it.last_fetch_timestamp].map(|n| (n >= 0).then_some(n));

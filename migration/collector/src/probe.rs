@@ -62,15 +62,10 @@ pub(crate) async fn run(
     Ok(node)
 }
 
-/// Whether nothing more can be expected from the node.
-fn is_final(failure: &Failure) -> bool {
-    matches!(failure.kind, FailureKind::Silent | FailureKind::LoginRejected)
-}
-
 async fn kedge(link: &mut Link) -> Answer {
     let described = match link.describe().await {
         Ok(described) => described,
-        Err(failure) if is_final(&failure) => return Err(failure),
+        Err(failure) if failure.is_silence() => return Err(failure),
         Err(failure) => {
             let forwards = link.version_of(kedge_protocol::ApiKey::DESCRIBE_QUORUM).is_some();
             let mode = link.is_broker().then_some(if forwards { Mode::KRaft } else { Mode::ZooKeeper });
@@ -165,9 +160,8 @@ async fn controller(link: &mut Link, node: &mut NodeFacts, needs_voters: bool) -
     let described = link.describe_quorum().await;
     match &described {
         Ok(description) => node.id = node.id.or(Some(description.leader_id)),
-        Err(failure) if is_final(failure) && node.id.is_none() => return Err(failure.clone()),
-        // A follower's refusal is the normal answer.
-        Err(failure) if failure.kind == FailureKind::Failed => {}
+        Err(failure) if failure.is_silence() && node.id.is_none() => return Err(failure.clone()),
+        Err(failure) if failure.kind == FailureKind::NotLeader => {}
         Err(failure) => _ = node.gap.get_or_insert(failure.clone()),
     }
     if link.is_kedge() {

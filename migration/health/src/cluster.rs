@@ -221,7 +221,7 @@ impl<'a> Cluster<'a> {
     /// Whether it is certain that the quorum has no leader, and not just that none could be asked.
     pub(crate) fn is_leaderless(&self) -> bool {
         let has_failed = |node: &NodeFacts, kinds: &[FailureKind]| matches!(&node.quorum, Some(Err(failure)) if kinds.contains(&failure.kind));
-        let unanswered = [FailureKind::Silent, FailureKind::Failed];
+        let unanswered = [FailureKind::Silent, FailureKind::NotLeader, FailureKind::Failed];
         let brokers_find_none = self.brokers.values().filter_map(|it| it.facts).any(|it| has_failed(it, &unanswered));
         let voters = Vec::from_iter(self.voters.iter().map(|id| &self.controllers[id]));
         let follows = |it: &&Member<'_>| it.facts.is_some_and(|node| has_failed(node, &unanswered));

@@ -160,6 +160,8 @@ pub enum FailureKind {
     Denied,
     /// The node does not serve the request.
     NotServed,
+    /// The node cannot describe the quorum, because it does not lead it.
+    NotLeader,
     /// The node has answered with another error.
     Failed,
 }
@@ -167,6 +169,11 @@ pub enum FailureKind {
 impl Failure {
     pub fn new(kind: FailureKind, text: impl ToString) -> Failure {
         Failure { kind, text: text.to_string() }
+    }
+
+    /// Whether nothing more can be expected from the node.
+    pub fn is_silence(&self) -> bool {
+        matches!(self.kind, FailureKind::Silent | FailureKind::LoginRejected)
     }
 }
 

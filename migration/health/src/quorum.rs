@@ -40,6 +40,11 @@ impl QuorumDescription {
         self.voters.get(&id).or_else(|| self.observers.get(&id))
     }
 
+    /// Those of the voters that have fetched.
+    pub fn log_end_offsets(&self) -> BTreeMap<BrokerId, i64> {
+        self.voters.iter().filter_map(|(id, it)| Some((*id, it.log_end_offset?))).collect()
+    }
+
     /// How many committed records the node lacks.
     pub fn lag(&self, id: BrokerId) -> Option<i64> {
         Some(self.high_watermark.saturating_sub(self.progress(id)?.log_end_offset?).max(0))

@@ -193,11 +193,7 @@ fn offsets(range: &DamagedRange) -> String {
 }
 
 pub(super) fn size(size_bytes: i64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    match units.into_iter().find(|(shift, _)| size_bytes >= 1 << shift) {
-        Some((shift, unit)) => format!("{:.1} {unit}", size_bytes as f64 / (1_i64 << shift) as f64),
-        None => format!("{size_bytes} B"),
-    }
+    kedge_report::format::size(size_bytes.unsigned_abs())
 }
 
 #[cfg(test)]

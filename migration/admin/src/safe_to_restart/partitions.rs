@@ -3,33 +3,37 @@
 //! A broker's metadata can be out of date: a replica that has just failed is still in the ISR, and before Kafka 2.7 it takes up to a
 //! minute until a smaller ISR shows. So every replica's broker is asked, and the least favorable answer counts.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
-use futures_util::future::join_all;
-use kedge_client::{
-    admin::ANY_VERSION,
-    peer::{Peer, PeerError},
-    servers,
-    tool::ToolError,
+use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use kedge_client::tool::ToolError;
+use kedge_collector::link::{self, Link, addresses};
+use kedge_health::{
+    cluster::proves_life,
+    facts::{Failure, FailureKind},
 };
 use kedge_metadata_state::BrokerId;
+use kedge_migration::node_report::Topic;
 use kedge_net::connector::SharedConnector;
-use kedge_protocol::{
-    ErrorCode,
-    messages::{DescribeLogDirsRequest, MetadataResponse},
-};
+use tokio::time::sleep;
 
 use super::{
-    CLIENT_ID, REQUEST_TIMEOUT,
-    broker_view::{self, Key, View, ViewError, metadata},
+    BROKER_LIMIT,
+    broker_view::{self, Key, View},
     verdict::{Broker, Partition},
 };
+
+/// Each of the first bootstrap servers gets this head start over the next one. So their order counts, but one that is frozen costs no more.
+const HEAD_START: Duration = Duration::from_millis(300);
+const HEAD_STARTS_MAX: u32 = 5;
 
 /// A connection to the node itself if it answers as a broker, or else to a bootstrap server.
 pub(super) struct Cluster {
     connector: SharedConnector,
-    pub(super) peer: Peer,
-    pub(super) address: String,
+    pub(super) link: Link,
     is_the_node: bool,
 }
 
@@ -39,53 +43,53 @@ impl Cluster {
         bootstrap: &[String],
         node_id: BrokerId,
     ) -> Result<Cluster, ToolError> {
-        let open = async |address: &str, is_the_node| -> Result<(Cluster, MetadataResponse), PeerError> {
-            let mut peer = Peer::connect(connector, address, CLIENT_ID).await?;
-            let brokers = metadata(&mut peer, Some(BTreeSet::new())).await?;
-            Ok((Cluster { connector: connector.clone(), peer, address: address.to_owned(), is_the_node }, brokers))
-        };
-        let mut errors = Vec::new();
-        for address in bootstrap {
-            let (first, brokers) = match open(address, false).await {
-                Ok(opened) => opened,
-                Err(error) => {
-                    errors.push(format!("{address}: {error}"));
-                    continue;
-                }
+        let open =
+            async |address: &str, is_the_node, delay| -> Result<(Cluster, BTreeMap<BrokerId, String>), Failure> {
+                sleep(delay).await;
+                let mut link = Link::open(connector, address, BROKER_LIMIT).await?;
+                let brokers = addresses(&link.metadata(Some(&BTreeSet::new())).await?);
+                Ok((Cluster { connector: connector.clone(), link, is_the_node }, brokers))
             };
-            let Some(own_address) = addresses(&brokers).remove(&node_id) else { return Ok(first) };
+        let delays = (0..).map(|index: u32| HEAD_START * index.min(HEAD_STARTS_MAX));
+        let mut attempts =
+            FuturesUnordered::from_iter(bootstrap.iter().zip(delays).map(|(at, delay)| open(at, false, delay)));
+        let mut errors = Vec::new();
+        while let Some(attempt) = attempts.next().await {
+            let Ok((first, mut brokers)) = attempt.map_err(|failure| errors.push(failure.text)) else { continue };
+            drop(attempts);
+            let Some(own_address) = brokers.remove(&node_id) else { return Ok(first) };
             // Fall back to the bootstrap server if the node does not answer: a broker that hangs is a common reason for a restart.
-            return Ok(open(&own_address, true).await.map_or(first, |(own, _)| own));
+            return Ok(open(&own_address, true, Duration::ZERO).await.map_or(first, |(own, _)| own));
         }
         Err(ToolError(format!("no bootstrap server answers: {}", errors.join("; "))))
     }
 
     /// None if the node is neither a live broker nor a replica.
     pub(super) async fn read_broker(mut self, node_id: BrokerId) -> Result<Option<Broker>, ToolError> {
-        let all = metadata(&mut self.peer, None).await?;
+        let all = self.link.metadata(None).await.map_err(ToolError::new)?;
         let mut addresses = addresses(&all);
         // If all brokers are fenced, Kedge lists itself, except in a response without topics.
-        let is_fenced =
-            addresses.len() == 1 && metadata(&mut self.peer, Some(BTreeSet::new())).await?.brokers != all.brokers;
+        let is_fenced = addresses.len() == 1
+            && self.link.metadata(Some(&BTreeSet::new())).await.map_err(ToolError::new)?.brokers != all.brokers;
         if addresses.is_empty() || is_fenced {
-            return Err(ToolError(format!("{} has no metadata yet, or all brokers are fenced", self.address)));
+            return Err(ToolError(format!("{} has no metadata yet, or all brokers are fenced", self.link.address())));
         }
-        let mut partitions = partitions_of(&all, node_id);
-        // Metadata omits a live broker that lacks the listener of the request. A dead one stays in an ISR only as its last member.
-        let is_in_an_isr = partitions.values().any(|it| it.in_sync.len() > 1 && it.in_sync.contains(&node_id));
+        let topics = link::topics(&all);
+        let mut partitions = partitions_of(&topics, node_id);
+        let is_in_an_isr = partitions.values().any(|it| proves_life(&it.in_sync) && it.in_sync.contains(&node_id));
         let mut is_alive = addresses.contains_key(&node_id) || is_in_an_isr;
         if partitions.is_empty() && !is_alive {
             return Ok(None);
         }
         if self.is_the_node {
-            check_that_no_topic_is_hidden(&mut self.peer, &all).await?;
+            check_that_no_topic_is_hidden(&mut self.link, &topics).await?;
         } else if is_alive {
             // The node's topics that are still available have a replica on another broker.
             addresses.remove(&node_id);
-            let peers =
-                join_all(addresses.values().map(|address| Peer::connect(&self.connector, address, CLIENT_ID))).await;
-            for mut peer in peers.into_iter().flatten() {
-                check_that_no_topic_is_hidden(&mut peer, &all).await?;
+            let links =
+                join_all(addresses.values().map(|address| Link::open(&self.connector, address, BROKER_LIMIT))).await;
+            for mut link in links.into_iter().flatten() {
+                check_that_no_topic_is_hidden(&mut link, &topics).await?;
             }
         }
         let mut shared: BTreeMap<BrokerId, BTreeSet<Key>> = BTreeMap::new();
@@ -100,7 +104,7 @@ impl Cluster {
         for (broker_id, answer) in shared.keys().zip(answers) {
             match answer {
                 Ok(view) => _ = views.insert(*broker_id, view),
-                Err(ViewError::Silent(error)) => silent.push(format!("Broker {broker_id} does not answer: {error}")),
+                Err(error) if error.is_silence() => silent.push(format!("Broker {broker_id} does not answer: {error}")),
                 Err(error) => return Err(ToolError(format!("broker {broker_id}: {error}"))),
             }
         }
@@ -112,37 +116,21 @@ impl Cluster {
     }
 }
 
-/// Metadata silently omits the topics that the caller may not describe. A broker's log directories list them.
-async fn check_that_no_topic_is_hidden(peer: &mut Peer, all: &MetadataResponse) -> Result<(), ToolError> {
-    let request = |_| DescribeLogDirsRequest { topics: None };
-    let log_dirs = match peer.call(ANY_VERSION, request, REQUEST_TIMEOUT).await {
+async fn check_that_no_topic_is_hidden(link: &mut Link, listed: &[Topic]) -> Result<(), ToolError> {
+    let log_dirs = match link.log_dirs().await {
         // Kafka 0.11 has no DescribeLogDirs.
-        Err(PeerError::NotServed { .. }) => return Ok(()),
-        answer => answer?,
+        Err(failure) if failure.kind == FailureKind::NotServed => return Ok(()),
+        answer => answer.map_err(ToolError::new)?,
     };
-    // Before version 3, an empty list is the only sign of a refusal.
-    if log_dirs.error_code != ErrorCode::NONE.0 || log_dirs.results.is_empty() {
-        return Err(ToolError::new("a broker does not list its partitions; this needs Describe on the cluster"));
-    }
-    let listed: BTreeSet<&str> = all.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
-    let stored = log_dirs.results.iter().flat_map(|dir| &dir.topics).map(|topic| topic.name.as_str());
-    let answer = metadata(peer, Some(stored.filter(|name| !listed.contains(name)).collect())).await?;
-    match answer.topics.iter().filter(|it| it.error_code != ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0).count() {
-        0 => Ok(()),
-        count => Err(ToolError(format!("the metadata lacks {count} of the topics; this needs Describe on all topics"))),
-    }
+    link.check_that_no_topic_is_hidden(listed, link::stored_topics(&log_dirs)).await.map_err(ToolError::new)
 }
 
-fn addresses(metadata: &MetadataResponse) -> BTreeMap<BrokerId, String> {
-    metadata.brokers.iter().map(|broker| (broker.node_id, servers::address(&broker.host, broker.port))).collect()
-}
-
-fn partitions_of(metadata: &MetadataResponse, node_id: BrokerId) -> BTreeMap<Key, Partition> {
-    let own = broker_view::partitions(metadata).filter(|(_, partition)| partition.replica_nodes.contains(&node_id));
+fn partitions_of(topics: &[Topic], node_id: BrokerId) -> BTreeMap<Key, Partition> {
+    let own = broker_view::partitions(topics).filter(|(_, partition)| partition.replicas.contains(&node_id));
     let described = own.map(|(key, it)| {
         let (topic, partition) = key.clone();
-        let replicas = it.replica_nodes.to_vec();
-        (key, Partition { topic, partition, replicas, in_sync: it.isr_nodes.to_vec(), min_insync_replicas: 1 })
+        let (replicas, in_sync) = (it.replicas.clone(), it.in_sync.clone());
+        (key, Partition { topic, partition, replicas, in_sync, min_insync_replicas: 1 })
     });
     described.collect()
 }

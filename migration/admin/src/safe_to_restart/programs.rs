@@ -3,24 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
+use kedge_collector::link::Link;
 use kedge_metadata_state::{
     BrokerId,
     metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, MetadataVersion},
 };
 use kedge_metadata_store::handover::VoterMode;
-use kedge_net::{client::NodeConnection, connector::SharedConnector};
+use kedge_net::connector::SharedConnector;
 
-use super::{CLIENT_ID, REQUEST_TIMEOUT, verdict::Program};
-use crate::voter::{Answer, error::IdentifyError, identify};
+use super::verdict::Program;
+use crate::voter::{Answer, VOTER_LIMIT, error::IdentifyError, identify};
 
 /// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program. None if it
 /// does not answer, or does not know them yet.
 pub async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
-    let ask = async {
-        let mut node = NodeConnection::connect(connector, address, CLIENT_ID, REQUEST_TIMEOUT).await?;
-        node.identify(REQUEST_TIMEOUT).await
-    };
-    let features = ask.await.ok()?.finalized_features;
+    let link = Link::open(connector, address, VOTER_LIMIT).await.ok()?;
+    let features = &link.served().finalized_features;
     let are_known = features.iter().any(|feature| feature.name == METADATA_VERSION_FEATURE);
     are_known.then(|| features.iter().any(|feature| excludes_handover(&feature.name, feature.max_version_level)))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_health::quorum::majority;
 use kedge_metadata_state::BrokerId;
 use kedge_report::view::{self, thousands};
 use serde::Serialize;
@@ -194,7 +195,7 @@ impl Facts {
                 let others = caught_up.iter().copied().filter(|id| *id != self.node_id);
                 let counted: Vec<BrokerId> = others.clone().filter(|id| exclusion(*id).is_none()).collect();
                 let remaining = counted.len();
-                let group = Group { size: all.len(), minimum: all.len() / 2 + 1, remaining };
+                let group = Group { size: all.len(), minimum: majority(all.len()), remaining };
                 verdict.is_safe &= group.allows_restart(accept_downtime);
                 verdict.needs_accept_downtime |= group.is_too_small() && !accept_downtime;
                 let accepted = if group.is_too_small() && accept_downtime { " Its downtime was accepted." } else { "" };

@@ -222,7 +222,7 @@ fn gaps(scene: &Scene<'_>, role: Role) -> Vec<Problem> {
             "",
         ),
         (
-            &[FailureKind::Silent, FailureKind::LoginRejected, FailureKind::Failed],
+            &[FailureKind::Silent, FailureKind::LoginRejected, FailureKind::NotLeader, FailureKind::Failed],
             "It has answered only some requests in time. It may be overloaded, or a disk may hang.",
             "Read its log, or allow more time.",
             "--timeout 30",

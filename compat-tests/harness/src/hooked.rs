@@ -122,7 +122,8 @@ impl Hooked {
         let text = fs::read_to_string(self.path("plan/inventory.properties")).unwrap();
         let id = |line: &str| line.strip_prefix("node.")?.split_once('.')?.0.parse().ok();
         let brokers = self.node_ids();
-        self.voters = text.lines().filter_map(id).filter(|id| !brokers.contains(id)).map(|id| (id, String::new())).collect();
+        self.voters =
+            text.lines().filter_map(id).filter(|id| !brokers.contains(id)).map(|id| (id, String::new())).collect();
         cluster_id.clone_into(&mut self.cluster_id);
         self.complete_inventory();
     }

@@ -14,6 +14,8 @@ use kedge_report::view;
 use kedge_security::sasl::keys::{JaasSections, jaas_sections};
 use serde::Serialize;
 
+use crate::retention;
+
 #[derive(Debug, Serialize)]
 pub struct WrittenFile {
     path: String,
@@ -57,8 +59,16 @@ pub fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, Too
         })
     };
     let mut converted = converted.map_err(in_file(from))?;
+    let in_file = |key: &str| properties.get(key).map(str::to_owned);
     for (key, value) in cluster.startup_configs.get(&node_id).into_iter().flatten() {
-        converted.set(key, value);
+        let with_dynamic = |name: &str| if name == key { Some(value.clone()) } else { in_file(name) };
+        // A temporary, short retention must not stay in force when the operator deletes the dynamic config. The two
+        // compaction lags have to fit each other.
+        let is_safe_without =
+            retention::decides_retention(key) && retention::losses(&with_dynamic, &in_file).is_empty();
+        if !is_safe_without || key.ends_with("compaction.lag.ms") {
+            converted.set(key, value);
+        }
     }
     Ok(ConvertedNode { id: node_id, converted, id_warning })
 }
@@ -253,7 +263,10 @@ mod tests {
         std::fs::write(&from, format!("{lines}\nlog.dirs={}", dir.path().display())).unwrap();
         let retention = |value: &str| [("log.retention.ms".to_owned(), value.to_owned())].into();
         let startup_configs = [(1, retention("-1")), (2, retention("5"))].into();
-        let converted = convert(&from, &ClusterFacts { startup_configs, ..cluster_with(&[3001]) }).unwrap().converted;
-        assert!(converted.text().contains("\nlog.retention.ms=-1\n"), "{}", converted.text());
+        let text = |startup_configs| {
+            convert(&from, &ClusterFacts { startup_configs, ..cluster_with(&[3001]) }).unwrap().converted.text()
+        };
+        assert!(text(startup_configs).contains("\nlog.retention.ms=-1\n"));
+        assert!(!text([(1, retention("5"))].into()).contains("log.retention.ms"), "a shorter one is not");
     }
 }

@@ -137,14 +137,21 @@ async fn registered_controllers(
     address: &str,
 ) -> Result<(String, BTreeMap<BrokerId, String>), ToolError> {
     let mut link = Link::open(connector, address, VOTER_LIMIT).await.map_err(ToolError::new)?;
-    let (cluster_id, addresses) = link.controllers().await.map_err(ToolError::new)?;
+    let (cluster_id, mut addresses) = link.controllers().await.map_err(ToolError::new)?;
     // Prefer the answer of a Kedge voter: it knows the configured voters, which may differ from the registered controllers.
-    for address in addresses.values() {
-        if let Ok(Answer::Kedge(facts)) = identify(connector, address).await
-            && facts.cluster_id == cluster_id
-        {
-            return Ok((facts.cluster_id, facts.voters));
+    let mut leader = None;
+    for (address, answer) in join_all(addresses.values().map(async |it| (it, identify(connector, it).await))).await {
+        match answer {
+            Ok(Answer::Kedge(facts)) if facts.cluster_id == cluster_id => return Ok((facts.cluster_id, facts.voters)),
+            Ok(Answer::ApacheKafka { as_leader: Some(_), .. }) => leader = Some(address.clone()),
+            _ => {}
         }
+    }
+    // Apache Kafka keeps the registrations of observers, and of controllers that were replaced long ago.
+    if let Some(leader) = leader {
+        let described = async { Link::open(connector, &leader, VOTER_LIMIT).await?.describe_quorum().await };
+        let voters = described.await.map_err(ToolError::new)?.voters;
+        addresses.retain(|id, _| voters.contains_key(id));
     }
     if addresses.is_empty() {
         return Err(ToolError(format!("{address} knows no controllers yet")));

@@ -34,11 +34,16 @@ use kedge_run::{
 
 use crate::migrate::run::{self, RunOptions, StepOptions, read_plan};
 
-/// A node that gets another value for one of these is no longer the node that its log directories and the cluster know.
-const IDENTITY_KEYS: [&str; 6] = [
+/// With another value for one of these, a node is no longer the one that its log directories and the cluster know, or it
+/// writes data that it cannot read with the former value.
+const FIXED_KEYS: [&str; 10] = [
+    "authorizer.zookeeper.url",
     "broker.id",
     "controller.quorum.voters",
+    "inter.broker.protocol.version",
+    "log.message.format.version",
     "node.id",
+    "password.encoder.secret",
     "process.roles",
     "zookeeper.connect",
     "zookeeper.metadata.migration.enable",
@@ -59,7 +64,7 @@ const RESTART: &str = "Examples:
   kedge rolling restart cluster --nodes 2,3 --execute --cluster MkU3OEVBNTcwNTJENDM2Qg";
 const CONFIGURE: &str = "Examples:
   # Check the change on every host
-  kedge rolling configure cluster --set num.replica.fetchers=4 --unset log.retention.hours
+  kedge rolling configure cluster --set num.replica.fetchers=4 --unset socket.send.buffer.bytes
   # Apply the settings in a file
   kedge rolling configure cluster --set-file new.properties --execute --cluster MkU3OEVBNTcwNTJENDM2Qg
   # Return to the former values
@@ -202,10 +207,15 @@ impl ConfigureArgs {
         if let Some(key) = set.intersection(&unset).next() {
             return Err(ToolError(format!("{key} is both set and unset.")));
         }
-        if let Some(key) = set.union(&unset).find(|key| IDENTITY_KEYS.contains(&key.as_str())) {
+        if let Some(key) = set.union(&unset).find(|key| FIXED_KEYS.contains(&key.as_str())) {
             return Err(ToolError(format!(
                 "A rolling restart cannot change {key}. See \"Limits\" in docs/rolling.md."
             )));
+        }
+        let is_shared_address =
+            |value: &String| !value.contains("${") && value.split(',').any(|it| !it.contains("://:"));
+        if values.get("advertised.listeners").is_some_and(is_shared_address) && self.restart.nodes.len() != 1 {
+            return Err(ToolError::new("Each node needs its own advertised.listeners. Name one node with --nodes."));
         }
         if set.is_empty() && unset.is_empty() && !self.back {
             return Err(ToolError::new("The file of --set-file has no key."));
@@ -312,6 +322,7 @@ mod tests {
             ("--set =1", "letters"),
             ("--set a=1 --unset a", "both"),
             ("--unset node.id", "cannot change node.id"),
+            ("--set advertised.listeners=A://kafka1:9092", "--nodes"),
             ("--set-file /dev/null", "no key"),
         ] {
             assert!(read(line).unwrap_err().contains(reason), "{line}");

@@ -116,7 +116,9 @@ pub enum Refusal {
     NothingToTakeBack,
     #[error("Only the latest operation can be taken back, which is: {0}.")]
     NotTheLatest(Change),
-    #[error("Node {0} takes part in the operation, but is no longer in the inventory.")]
+    #[error(
+        "The operation needs node {0}, which is no longer in the inventory. If its host is lost, replace that first."
+    )]
     LeftTheInventory(BrokerId),
     #[error("Node {0} is in the cluster, but not in the inventory. Add node.{0}.host there.")]
     NotInInventory(BrokerId),
@@ -135,6 +137,10 @@ pub enum Refusal {
     HandoverInProgress(&'static str),
     #[error("The cluster still uses ZooKeeper. Migrate it and finalize the migration first; see kedge migrate plan.")]
     NotFinalized,
+    #[error(
+        "A rollback would return the Apache Kafka 4 brokers to files that lack the change. Finalize the migration first."
+    )]
+    TwoFiles,
     #[error("A quorum of two voters cannot change between Kedge and Apache Kafka. Add a third voter first.")]
     TwoVoters,
     #[error("A dynamic quorum (kraft.version 1) cannot change between Kedge and Apache Kafka.")]
@@ -212,7 +218,8 @@ impl Change {
 
     /// Whether `--back` with this command line means the operation `latest`.
     fn takes_back(&self, latest: &Change) -> bool {
-        self == latest || matches!((self, latest), (Change::Configure { .. }, Change::Configure { .. }))
+        let without_keys = Change::Configure { nodes: [].into(), set: [].into(), unset: [].into() };
+        self == latest || (*self == without_keys && matches!(latest, Change::Configure { .. }))
     }
 
     fn applies_to(&self, id: BrokerId, program: &Program, is_outdated: bool) -> bool {
@@ -240,13 +247,22 @@ impl Rolling {
     }
 }
 
+/// A node that has left the inventory must not keep the operation unfinished for ever.
+fn without_lost_nodes(procedure: &Procedure, survey: &Survey) -> Procedure {
+    let mut procedure = procedure.clone();
+    procedure.nodes.retain(|id, _| survey.contains_key(id));
+    procedure.steps.retain_mut(|step| {
+        let had_nodes = !step.nodes.is_empty();
+        step.nodes.retain(|id| survey.contains_key(id));
+        !had_nodes || !step.nodes.is_empty()
+    });
+    procedure
+}
+
 /// How far the latest operation has come, and whether a node is in the middle of a restart.
 fn progress(procedure: &Procedure, survey: &Survey) -> (Progress, bool) {
     let latest = |id: &BrokerId| survey.get(id)?.latest.as_ref().filter(|it| it.procedure.id == procedure.id);
-    // A node that has left the inventory must not keep the operation unfinished for ever.
-    let mut procedure = procedure.clone();
-    procedure.steps.iter_mut().for_each(|step| step.nodes.retain(|id| survey.contains_key(id)));
-    procedure.steps.retain(|step| step.restart.is_none() || !step.nodes.is_empty());
+    let procedure = without_lost_nodes(procedure, survey);
     let status = |id: &BrokerId| NodeStatus {
         intent: latest(id).and_then(|it| it.intent),
         is_restarting: latest(id).is_some_and(|it| it.is_restarting),
@@ -293,9 +309,12 @@ pub fn choose(change: &Change, direction: Direction, survey: &Survey) -> Result<
         (_, _, other @ Change::Restart { .. }) => return Err(Refusal::Unfinished(other.clone(), "")),
         (_, _, other) => return Err(Refusal::Unfinished(other.clone(), ", or add --back to take it back")),
     }
-    match procedure.nodes.keys().find(|id| !survey.contains_key(id)) {
-        Some(id) => Err(Refusal::LeftTheInventory(*id)),
-        None => Ok(Choice::Continue(Box::new(procedure.clone()))),
+    let continued = without_lost_nodes(procedure, survey);
+    let has_broker = continued.nodes.values().any(Node::is_broker);
+    let is_needed = |node: &Node| !has_broker || (procedure.is_move() && node.voter_address.is_some());
+    match procedure.nodes.iter().find(|(id, node)| !survey.contains_key(id) && is_needed(node)) {
+        Some((id, _)) => Err(Refusal::LeftTheInventory(*id)),
+        None => Ok(Choice::Continue(Box::new(continued))),
     }
 }
 
@@ -341,10 +360,16 @@ fn steps(rolling: &Rolling, nodes: &[BrokerId], cluster: &Topology) -> Result<Ve
     if cluster.status.released_voter.is_some() && rolling.change != (Change::Move { to: Target::Apache4 }) {
         return Err(Refusal::HandoverInProgress("a voter is released"));
     }
+    let is_apache_4 = |program: &Program| matches!(program, Program::ApacheKafka(Some((4.., _))));
     let mut steps = Steps::default();
     match rolling.change {
         Change::Move { to } => add_move(&mut steps, rolling, to, nodes, cluster)?,
         _ if nodes.is_empty() => {}
+        Change::Configure { .. }
+            if cluster.status.phase < Phase::Final && rolling.programs.values().any(is_apache_4) =>
+        {
+            return Err(Refusal::TwoFiles);
+        }
         Change::Restart { .. } | Change::Configure { .. } => {
             steps.restart(StepName::Restart, nodes, SETUPS, Pace::Rolling);
         }

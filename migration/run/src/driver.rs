@@ -35,7 +35,7 @@ use kedge_plan::{
     operations::{ClusterOperation, HostOperation, Operation},
     procedure::Procedure,
     state::{ClusterStatus, Direction, Entry, NodeStatus, Nodes, Process, Progress, is_finished, recorded_progress},
-    steps::{Approval, Phase, Setup, StepName},
+    steps::{Approval, Phase, Setup, StepName, Target},
     world::{Action, Event, Failure, World},
 };
 use kedge_report::view;
@@ -62,6 +62,8 @@ pub struct Settings {
     pub new_values: BTreeMap<String, String>,
     pub options: Options,
     pub accepts_downtime: bool,
+    /// A node may get settings with which it deletes records that it keeps now.
+    pub accepts_loss: bool,
     pub has_canary: bool,
     /// The SSH key for the reports.
     pub signing_key: Option<PathBuf>,
@@ -183,6 +185,9 @@ impl<'a> Driver<'a> {
         let hosts = self.hosts.assignments().iter().map(|(id, it)| (*id, it.host.name.as_str())).collect();
         self.operator.show_steps(&observed, &coming, &hosts);
         self.check_hosts(&observed)?;
+        if self.procedure.is_move() && self.procedure.target == Target::Kedge {
+            self.check_move_to_kedge(&observed)?;
+        }
         if self.procedure.rolling.is_some() && observed.nodes.values().all(|node| node.intent.is_none()) {
             self.check_downtime(coming.steps.iter().flat_map(|step| &step.restarts).map(|(id, _)| *id).collect())?;
         }
@@ -465,7 +470,9 @@ impl World for Driver<'_> {
     }
 
     fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure> {
-        match self.runtime.block_on(self.cluster.check_restart(id, has_quorum, self.settings.accepts_downtime))? {
+        let is_changed = self.procedure.rolling.is_some() && self.inspect(&[id])?[&id].setup() == Setup::Changed;
+        let verdict = self.cluster.check_restart(id, has_quorum, self.settings.accepts_downtime, is_changed);
+        match self.runtime.block_on(verdict)? {
             Some(peers) => Ok(peers),
             // A broker without replicas that has failed to register must be able to go back.
             None if self.inspect(&[id])?[&id].is_restarting => Ok(BTreeSet::new()),
@@ -474,7 +481,8 @@ impl World for Driver<'_> {
     }
 
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
-        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum))
+        let needs_followers = self.procedure.rolling.is_some() && !self.is_going_back();
+        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum, needs_followers))
     }
 
     fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure> {

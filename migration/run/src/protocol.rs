@@ -61,6 +61,8 @@ pub struct Assignment {
     pub route: Option<Route>,
     /// A rolling operation, which the host stores.
     pub rolling: Option<Box<Procedure>>,
+    /// The node may get settings with which it deletes records that it keeps now.
+    pub accepts_loss: bool,
     pub node_id: BrokerId,
     pub node: Node,
     pub host: Host,

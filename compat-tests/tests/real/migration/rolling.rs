@@ -37,7 +37,8 @@ fn start(site: &TestSite, controllers: Vec<KafkaConfig>, brokers: Vec<KafkaConfi
         let (id, config) = (node_id(&config), config.with("kedge.admin.listen", ""));
         Kedge::format(site, &config, TEST_CLUSTER_ID, &[]);
         fs::copy(config.write().unwrap(), cluster.path(&format!("server {id}.properties"))).unwrap();
-        let command = format!("cd '{dir}' && exec bin/kedge server 'server {id}.properties' --override num.io.threads=3");
+        let command =
+            format!("cd '{dir}' && exec bin/kedge server 'server {id}.properties' --override num.io.threads=3");
         write_script(&cluster.path(&format!("nodes/{id}.sh")), &command);
         cluster.hook("start", id);
     }
@@ -72,6 +73,7 @@ fn a_single_node_is_reconfigured_and_upgraded_and_goes_back() {
         ("num.partitions=7", "--accept-downtime"),
         ("num.partitions=many", "num.partitions"),
         ("num.io.threads=4", "its command line overrides num.io.threads"),
+        ("log.retention.ms=1000", "--accept-loss"),
         ("log.dirs=elsewhere", "it would lose the replicas"),
     ] {
         cluster.rolling(&format!("configure --set {change}"), 3, words);

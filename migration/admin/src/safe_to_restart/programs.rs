@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use kedge_collector::link::Link;
 use kedge_metadata_state::{
     BrokerId,
-    metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, MetadataVersion},
+    metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
 };
 use kedge_metadata_store::handover::VoterMode;
 use kedge_net::connector::SharedConnector;
@@ -23,13 +23,10 @@ pub async fn is_handover_impossible(connector: &SharedConnector, address: &str) 
     are_known.then(|| features.iter().any(|feature| excludes_handover(&feature.name, feature.max_version_level)))
 }
 
-/// Kedge does not run at other levels of `metadata.version`, and does not hand a dynamic quorum over.
-fn excludes_handover(feature: &str, level: i16) -> bool {
-    match feature {
-        METADATA_VERSION_FEATURE => MetadataVersion::from_level(level).is_none(),
-        KRAFT_VERSION_FEATURE => level >= DYNAMIC_KRAFT_VERSION,
-        _ => false,
-    }
+/// Kedge does not run at a level that it does not support, and does not hand a dynamic quorum over.
+pub fn excludes_handover(feature: &str, level: i16) -> bool {
+    let (lowest, highest) = supported_features().get(feature).copied().unwrap_or_default();
+    !(lowest..=highest).contains(&level) || (feature == KRAFT_VERSION_FEATURE && level >= DYNAMIC_KRAFT_VERSION)
 }
 
 /// Asks these voters at once.
@@ -71,5 +68,7 @@ mod tests {
         let excluded = [16, 17, 21, 22].map(|level| excludes_handover(METADATA_VERSION_FEATURE, level));
         assert_eq!(excluded, [true, false, false, true]);
         assert_eq!([0, 1].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
+        assert_eq!([0, 1].map(|level| excludes_handover("transaction.version", level)), [false, true]);
+        assert!(!excludes_handover("group.version", 1));
     }
 }

@@ -69,6 +69,9 @@ pub(crate) struct RunOptions {
     /// Accepts the downtime of partitions that have no more replicas than min.insync.replicas, and of a single voter.
     #[arg(long)]
     accept_downtime: bool,
+    /// Accepts that a broker gets a properties file with which it deletes records sooner, such as a shorter retention.
+    #[arg(long)]
+    accept_loss: bool,
     /// Restarts the brokers of one rack at the same time, as far as they share no partition.
     #[arg(long)]
     by_rack: bool,
@@ -110,6 +113,7 @@ impl RunOptions {
                 quiet_period: Duration::from_secs(self.quiet_period.into()),
             },
             accepts_downtime: self.accept_downtime,
+            accepts_loss: self.accept_loss,
             has_canary: !self.no_canary,
             signing_key: self.sign.clone(),
             logins: self.logins.clone(),

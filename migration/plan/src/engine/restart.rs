@@ -108,6 +108,10 @@ impl<W: World> Engine<'_, '_, W> {
         }
         if !is_together && self.options.direction == Direction::Forward {
             self.wait_for_canary()?;
+            // The canary writes again once the ISRs have shrunk, which is when it shows that no follower can reach this node.
+            if self.procedure.rolling.is_some() {
+                self.wait_until_in_sync(&mut processes, setup, has_quorum)?;
+            }
         }
         let duration_ms = (self.world.elapsed() - began).as_millis() as u64;
         self.record(step.name, Fact::Restarted { nodes: batch.clone(), setup, duration_ms })?;

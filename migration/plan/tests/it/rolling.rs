@@ -212,14 +212,42 @@ fn only_the_latest_operation_goes_back() {
     let procedure = reversible(&Change::Upgrade, QUORUMS[0]);
     let mut world = Simulation::new(&procedure, 9);
     run(&procedure, until(StepName::FirstNode), &mut world).unwrap();
-    let mut survey = survey_of(&procedure, &mut world);
+    let survey = survey_of(&procedure, &mut world);
     assert_eq!(choice(&Change::Upgrade, Direction::Back, &survey), "continue");
     assert!(choice(&TO_APACHE, Direction::Back, &survey).ends_with("which is: kedge rolling upgrade."));
-    survey.remove(&5);
-    assert!(choice(&Change::Upgrade, Direction::Back, &survey).contains("no longer in the inventory"));
     assert!(choice(&Change::Upgrade, Direction::Back, &cluster(&RESTART, &[]).0).contains("nothing to take back"));
     assert_ends(&procedure, BACK, &mut world);
     assert_eq!(choice(&RESTART, Direction::Forward, &survey_of(&procedure, &mut world)), "begin 8");
+}
+
+#[test]
+fn an_operation_continues_without_a_lost_host_unless_a_handover_needs_it() {
+    for (change, lost, expected) in
+        [(Change::Upgrade, 1, "continue"), (TO_APACHE, 5, "continue"), (TO_APACHE, 3, "The operation needs node 3")]
+    {
+        let procedure = reversible(&change, QUORUMS[0]);
+        let mut world = Simulation::new(&procedure, 10);
+        run(&procedure, until(procedure.steps.iter().find(|step| step.restart.is_some()).unwrap().name), &mut world)
+            .unwrap();
+        let mut survey = survey_of(&procedure, &mut world);
+        survey.remove(&lost);
+        assert!(choice(&change, Direction::Forward, &survey).starts_with(expected));
+        if let Ok(Choice::Continue(continued)) = rolling::choose(&change, Direction::Forward, &survey) {
+            assert_eq!(run(&continued, FORWARD, &mut world), Ok(Outcome::Complete));
+            assert!(survey.keys().all(|id| world.hosts[id].configured == Setup::Changed));
+        }
+    }
+}
+
+#[test]
+fn back_with_other_keys_or_nodes_is_refused() {
+    let procedure = reversible(&configure("a"), QUORUMS[0]);
+    let survey = survey_of(&procedure, &mut Simulation::new(&procedure, 11));
+    let without_keys =
+        |nodes: &[i32]| Change::Configure { nodes: nodes.iter().copied().collect(), set: [].into(), unset: [].into() };
+    let continues = [configure("a"), without_keys(&[]), configure("b"), without_keys(&[2])]
+        .map(|change| choice(&change, Direction::Back, &survey) == "continue");
+    assert_eq!(continues, [true, true, false, false]);
 }
 
 #[test]

@@ -6,7 +6,11 @@ use kedge_admin::{
     logins::LoginArgs,
     places::{Places, ZOOKEEPER_TIMEOUT},
     quorum::Quorum,
-    safe_to_restart::{self, programs::is_handover_impossible, verdict::Facts},
+    safe_to_restart::{
+        self,
+        programs::is_handover_impossible,
+        verdict::{Facts, Partition},
+    },
 };
 use kedge_client::tool::ToolError;
 use kedge_inspect::tree::{self, Ensemble};
@@ -45,6 +49,10 @@ fn phase_of(status: &MigrationStatus) -> Phase {
         MigrationState::Zk | MigrationState::Prepared => Phase::ZooKeeper,
         _ => Phase::Changing,
     }
+}
+
+fn lacks_followers(id: BrokerId, partition: &Partition) -> bool {
+    partition.replicas.len() > 1 && partition.in_sync == [id]
 }
 
 fn has_been(status: &MigrationStatus, phase: MigrationPhase) -> bool {
@@ -189,22 +197,42 @@ impl<'a> Cluster<'a> {
         id: BrokerId,
         has_quorum: bool,
         accepts_downtime: bool,
+        is_changed: bool,
     ) -> Result<Option<BTreeSet<BrokerId>>, Failure> {
         // The cluster of a rolling operation may have got a quorum since that began. The brokers are asked for it then.
-        let facts = self.node_facts(id, has_quorum || self.procedure.rolling.is_some()).await?;
+        let mut facts = self.node_facts(id, has_quorum || self.procedure.rolling.is_some()).await?;
+        // Its change may be what keeps the followers out, and then only its restart lets them in again.
+        let is_alone =
+            is_changed && facts.broker.iter().flat_map(|it| &it.partitions).any(|it| lacks_followers(id, it));
+        if is_alone && accepts_downtime {
+            facts.broker.iter_mut().for_each(|broker| broker.partitions.retain(|it| !lacks_followers(id, it)));
+        }
         let Some(verdict) = facts.verdict(accepts_downtime) else { return Ok(None) };
         if !verdict.is_safe {
-            let text = safe_to_restart::screen(&verdict).trim_end().to_owned();
+            let mut text = safe_to_restart::screen(&verdict).trim_end().to_owned();
+            if is_alone && !accepts_downtime {
+                text += "\nIf its change keeps the followers from it, pass --accept-downtime. A clean restart loses no record.";
+            }
             return Err(if verdict.needs_accept_downtime { Failure::Failed(text) } else { self.not_yet(text) });
         }
         let partitions = facts.broker.iter().flat_map(|broker| &broker.partitions);
         Ok(Some(partitions.flat_map(|it| &it.replicas).copied().collect()))
     }
 
-    pub(super) async fn check_in_sync(&self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
+    /// With `needs_followers`, it also waits until no partition has the node as its only in-sync replica.
+    pub(super) async fn check_in_sync(
+        &self,
+        id: BrokerId,
+        has_quorum: bool,
+        needs_followers: bool,
+    ) -> Result<(), Failure> {
         let node = &self.procedure.nodes[&id];
         let is_voter = has_quorum && node.voter_address.is_some();
-        match self.node_facts(id, is_voter).await?.reason_not_in_sync(node.is_broker()) {
+        let facts = self.node_facts(id, is_voter).await?;
+        let alone =
+            facts.broker.iter().flat_map(|it| &it.partitions).find(|it| needs_followers && lacks_followers(id, it));
+        let alone = alone.map(|it| format!("no follower of {}-{} is in sync with it", it.topic, it.partition));
+        match facts.reason_not_in_sync(node.is_broker()).or(alone) {
             Some(reason) => Err(self.not_yet(format!("{}: {reason}", self.procedure.node_name(id)))),
             None => Ok(()),
         }

@@ -38,7 +38,7 @@ fn section(title: &str, lines: impl Iterator<Item = String>) -> String {
 }
 
 /// The keys in the output of `kedge configs --describe`.
-fn config_keys(output: &str) -> impl Iterator<Item = &str> {
+pub(super) fn config_keys(output: &str) -> impl Iterator<Item = &str> {
     output.lines().filter_map(|line| Some(line.strip_prefix("  ")?.split_once('=')?.0))
 }
 

@@ -34,8 +34,7 @@ pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn
     let path = plan_dir.join(INVENTORY_FILE);
     let file = read_properties(&path).map_err(failed)?;
     let invalid = |error: InventoryError| failed(in_file(&path)(error));
-    let assign =
-        |hosts: BTreeMap<BrokerId, Host>| assignments(plan_dir, procedure, hosts, &settings.new_values).map_err(failed);
+    let assign = |hosts: BTreeMap<BrokerId, Host>| assignments(settings, procedure, hosts).map_err(failed);
     let timeout = settings.options.timeout.max(REQUEST_TIMEOUT_MIN);
     Ok(match kubernetes::inventory::read(&file, procedure).map_err(invalid)? {
         Some(pods) => Box::new(StatefulSet::open(procedure, pods, random_uuid().to_string(), timeout, assign)?),
@@ -47,11 +46,11 @@ pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn
 }
 
 fn assignments(
-    plan_dir: &Path,
+    settings: &Settings,
     procedure: &Procedure,
     hosts: BTreeMap<BrokerId, Host>,
-    new_values: &BTreeMap<String, String>,
 ) -> Result<Assignments, ToolError> {
+    let Settings { plan_dir, new_values, accepts_loss, .. } = settings;
     let planned_secret = format!("{}/{SECRET_FILE}", procedure.paths.plan);
     let secret_path = plan_dir.join(SECRET_FILE);
     let mut assignments = BTreeMap::new();
@@ -71,6 +70,7 @@ fn assignments(
             zookeeper: procedure.zookeeper.clone(),
             route: procedure.route,
             rolling: procedure.rolling.is_some().then(|| Box::new(procedure.clone())),
+            accepts_loss: *accepts_loss,
             node_id,
             node,
             host,

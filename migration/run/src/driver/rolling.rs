@@ -6,12 +6,15 @@ use std::{collections::BTreeSet, time::Duration};
 
 use kedge_admin::places::Places;
 use kedge_client::tool::{block_on, in_file, read_properties};
+use kedge_config::{Effect, effect};
 use kedge_files::names::run::{APACHE_4_FILE, INVENTORY_FILE};
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
 use kedge_migration::canary;
 use kedge_net::random::random_uuid;
 use kedge_plan::{
     engine::Outcome,
+    next::Observation,
+    operations::ClusterOperation,
     procedure::Procedure,
     rolling::{self, Change, Choice},
     state::{Direction, Process},
@@ -20,7 +23,9 @@ use kedge_plan::{
 };
 
 use super::{
-    Driver, Settings, commands, failed, hosts, logins,
+    Driver, Settings, commands,
+    ending::config_keys,
+    failed, hosts, logins,
     topology::{self, Addresses},
 };
 use crate::{
@@ -76,12 +81,63 @@ pub fn rolling_procedure(settings: &Settings, request: RollingRequest<'_>) -> Re
 /// How long the cluster may take to answer. That covers an election.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
 
+/// Whether a dynamic broker config decides who can connect or as whom, or is one with which Kedge does not start. Kedge applies
+/// dynamic keystores and truststores.
+fn must_be_in_file(key: &str) -> bool {
+    let of_listener = key.strip_prefix("listener.name.").and_then(|rest| rest.split_once('.'));
+    let setting = of_listener.map_or(key, |(_, setting)| setting);
+    let is_of_store = ["ssl.key", "ssl.truststore."].iter().any(|start| setting.starts_with(start));
+    ["listeners", "advertised.listeners", "listener.security.protocol.map", "principal.builder.class"]
+        .contains(&setting)
+        || setting.contains("sasl.")
+        || (setting.starts_with("ssl.") && !is_of_store)
+        || matches!(effect(key), Some(Effect::Refused(_)))
+}
+
 impl Driver<'_> {
     /// Has the host record what the node runs, and write its new files.
     pub(super) fn stage(&mut self, id: BrokerId) -> Result<(), Failure> {
         let needs_facts = self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver;
         let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
         self.task(id, Task::Stage(facts.map(Box::new))).map(drop)
+    }
+
+    /// The hosts check only the files, and Kedge reads its listeners' settings nowhere else.
+    pub(super) fn check_move_to_kedge(&mut self, observed: &Observation<'_>) -> Result<(), Failure> {
+        if self.is_going_back() {
+            // The cluster may have got configs since that Apache Kafka 4 rejects.
+            let kedge_leads =
+                observed.cluster.is_some_and(|it| it.phase == Phase::Final) && observed.down_nodes().is_empty();
+            return match kedge_leads.then(|| self.execute_in_cluster(ClusterOperation::CheckApache4)) {
+                Some(Err(failure)) if observed.interrupted_step().is_none() => Err(failure),
+                _ => Ok(()),
+            };
+        }
+        if observed.nodes.values().any(|node| node.intent.is_some()) {
+            return Ok(());
+        }
+        let brokers = self.procedure.nodes.iter().filter(|(_, node)| node.is_broker()).map(|(id, _)| Some(*id));
+        let mut keys = BTreeSet::new();
+        for broker in brokers.chain([None]) {
+            let output =
+                self.kedge(&commands::current(self.settings, self.procedure).describe_configs(broker).arguments())?;
+            if output.code != Some(0) {
+                return Err(failed(format!("The brokers' dynamic configs cannot be read:\n{}", output.text())));
+            }
+            keys.extend(config_keys(&output.stdout).map(str::to_owned));
+        }
+        let (blocking, others): (Vec<String>, Vec<String>) = keys.into_iter().partition(|key| must_be_in_file(key));
+        if !blocking.is_empty() {
+            return Err(failed(format!(
+                "Kedge does not apply these dynamic broker configs: {}. Move them to the properties files, and delete them with \
+                 kedge configs.",
+                blocking.join(", ")
+            )));
+        }
+        let unknown: Vec<String> =
+            others.into_iter().filter(|key| effect(key).is_none() && key != APACHE_RELEASE).collect();
+        self.warn("Kedge ignores these dynamic broker configs", unknown.join(", "));
+        Ok(())
     }
 
     /// Fails before the first stop if a later one would need `--accept-downtime`.
@@ -101,17 +157,16 @@ impl Driver<'_> {
         // It would create its topic again.
         self.canary = None;
         // During a migration, the active controller has a canary too.
-        if self.settings.has_canary && (!has_quorum || self.cluster(true).is_ok_and(|it| it.phase >= Phase::Final))
-        {
+        if self.settings.has_canary && (!has_quorum || self.cluster(true).is_ok_and(|it| it.phase >= Phase::Final)) {
             let delete = commands::current(self.settings, procedure).delete_canary();
             self.try_to_delete(delete, &format!("the topic {}", canary::TOPIC))?;
         }
         let is_back = self.settings.options.direction == Direction::Back;
         let mut text = format!("{} is {}.\n", procedure.purpose(), if is_back { "taken back" } else { "complete" });
         for (id, node) in self.inspect(&procedure.node_ids())? {
-            let Process::Running(setup, _) = node.process else { continue };
+            let Process::Running(..) = node.process else { continue };
             text += &format!("  {} runs {}", self.name_and_host(id), procedure.program(id, node.setup()));
-            if (procedure.target, setup) == (Target::Apache4, Setup::Changed) {
+            if procedure.target == Target::Apache4 && node.intent.is_some() {
                 text += &format!(" with {}", self.hosts.assignments()[&id].file(APACHE_4_FILE));
             }
             text += ".\n";
@@ -121,5 +176,20 @@ impl Driver<'_> {
                 upgrade-features\n";
         }
         Ok(text.trim_end().to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dynamic_listeners_and_logins_keep_a_cluster_from_moving_to_kedge() {
+        let blocking =
+            "listeners listener.name.a.plain.sasl.jaas.config listener.name.a.ssl.client.auth principal.builder.class";
+        assert!(blocking.split(' ').all(must_be_in_file));
+        let applied =
+            "log.retention.ms listener.name.a.ssl.keystore.location listener.name.a.ssl.key.password max.connections";
+        assert!(!applied.split(' ').any(must_be_in_file));
     }
 }

@@ -1,47 +1,38 @@
 //! Asks a running cluster for its nodes, before a rolling operation begins.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
 use kedge_admin::{
     places::Places,
     quorum::{Quorum, voters_known_to},
+    safe_to_restart::programs::excludes_handover,
 };
 use kedge_client::{
-    admin::ANY_VERSION,
-    peer::Peer,
     servers,
     tool::{ToolError, block_on},
 };
+use kedge_collector::link::{Limit, Link};
 use kedge_config::{Properties, host_and_port};
 use kedge_inspect::apache;
 use kedge_metadata_state::{
     BrokerId,
-    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
+    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
 };
-use kedge_migration::{
-    decide::BrokerKind,
-    node_api::{MetadataAuthority, NodeReply, NodeRequest},
-};
-use kedge_net::{
-    client::NodeConnection,
-    node_api::{self, NodeCallError},
-};
+use kedge_migration::{decide::BrokerKind, node_api::MetadataAuthority};
 use kedge_plan::{
     procedure::{Node, Procedure},
     rolling::Topology,
     steps::Phase,
     world::Failure,
 };
-use kedge_protocol::messages::MetadataRequest;
 
 use super::{cluster::Cluster, failed};
 use crate::inventory::{BOOTSTRAP_CONTROLLERS, BOOTSTRAP_SERVERS};
 
-const CLIENT_ID: &str = "kedge-rolling";
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const LIMIT: Limit = Limit::Each(Duration::from_secs(10));
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Where the cluster is.
@@ -87,11 +78,8 @@ pub(super) struct Brokers {
 pub(super) async fn brokers(places: &Places, addresses: &[String]) -> Result<Brokers, ToolError> {
     let mut reasons = Vec::new();
     for address in addresses {
-        let request = |_| MetadataRequest { topics: Some(Vec::new().into()), ..Default::default() };
-        let ask = async {
-            let mut peer = Peer::connect(&places.logins.brokers, address, CLIENT_ID).await?;
-            peer.call(ANY_VERSION, request, REQUEST_TIMEOUT).await
-        };
+        let ask =
+            async { Link::open(&places.logins.brokers, address, LIMIT).await?.metadata(Some(&BTreeSet::new())).await };
         let answer = match ask.await {
             Ok(answer) if !answer.brokers.is_empty() => answer,
             answer => {
@@ -120,16 +108,12 @@ pub(super) async fn brokers(places: &Places, addresses: &[String]) -> Result<Bro
 /// Whether this broker belongs to a cluster with a quorum. A broker that does not say is an error, because a restart
 /// that overlooks the quorum is not safe.
 async fn has_quorum(places: &Places, address: &str) -> Result<bool, ToolError> {
-    match node_api::call(&places.logins.brokers, address, &NodeRequest::Describe, REQUEST_TIMEOUT).await {
-        Ok(NodeReply::Described(node)) => {
-            Ok(node.authority != Some(MetadataAuthority::ZooKeeper) || !node.voters_on_brokers.is_empty())
-        }
-        Ok(_) => Err(ToolError(format!("{address} does not describe itself; the user needs Describe on the cluster"))),
-        Err(NodeCallError::Foreign { served: Some(served), .. }) => {
-            Ok(apache::identify(&served).is_none_or(|broker| broker.kind != BrokerKind::ApacheZooKeeper))
-        }
-        Err(error) => Err(ToolError::new(error)),
+    let mut link = Link::open(&places.logins.brokers, address, LIMIT).await.map_err(ToolError::new)?;
+    if !link.is_kedge() {
+        return Ok(apache::identify(link.served()).is_none_or(|broker| broker.kind != BrokerKind::ApacheZooKeeper));
     }
+    let node = link.describe().await.map_err(ToolError::new)?;
+    Ok(node.authority != Some(MetadataAuthority::ZooKeeper) || !node.voters_on_brokers.is_empty())
 }
 
 /// The cluster ID, and the brokers and voters. `listed` may have controllers that no broker knows yet.
@@ -159,20 +143,15 @@ pub async fn nodes(
 
 /// Whether the quorum is dynamic, and the other features at which Kedge cannot run.
 async fn features(places: &Places, address: &str) -> Result<(bool, Vec<String>), ToolError> {
-    let connected = NodeConnection::connect(&places.logins.controllers, address, CLIENT_ID, REQUEST_TIMEOUT).await;
-    let answer = connected.map_err(ToolError::new)?.identify(REQUEST_TIMEOUT).await.map_err(ToolError::new)?;
-    let levels: BTreeMap<String, i16> =
-        answer.finalized_features.into_iter().map(|it| (it.name, it.max_version_level)).collect();
-    if !levels.contains_key(METADATA_VERSION_FEATURE) {
+    let link = Link::open(&places.logins.controllers, address, LIMIT).await.map_err(ToolError::new)?;
+    let features = &link.served().finalized_features;
+    if features.iter().all(|it| it.name != METADATA_VERSION_FEATURE) {
         return Err(ToolError(format!("{address} does not know the feature levels yet")));
     }
-    let supported = supported_features();
-    let is_unsupported = |(name, level): &(&String, &i16)| {
-        let (lowest, highest) = supported.get(*name).copied().unwrap_or_default();
-        !(lowest..=highest).contains(level)
-    };
-    let unsupported = levels.iter().filter(is_unsupported).map(|(name, level)| format!("{name} is at level {level}"));
-    Ok((levels.get(KRAFT_VERSION_FEATURE).is_some_and(|level| *level > 0), unsupported.collect()))
+    let excluding = features.iter().filter(|it| excludes_handover(&it.name, it.max_version_level));
+    let (of_quorum, others): (Vec<_>, Vec<_>) = excluding.partition(|it| it.name == KRAFT_VERSION_FEATURE);
+    let others = others.iter().map(|it| format!("{} is at level {}", it.name, it.max_version_level));
+    Ok((!of_quorum.is_empty(), others.collect()))
 }
 
 async fn read_once(mut places: Places, addresses: &Addresses, surveyed: &Procedure) -> Result<Topology, Failure> {

@@ -41,12 +41,17 @@ pub fn replace_file(path: &Path, content: impl AsRef<[u8]>, access: Access) -> R
 pub(super) fn replace_with_mode(path: &Path, content: &[u8], mode: u32, like: Option<&Path>) -> Result<(), HostError> {
     const ACL: &str = "system.posix_acl_access";
     let write = || -> io::Result<()> {
+        let mut mode = mode;
         let mut file = tempfile::NamedTempFile::new_in(kedge_files::parent(path))?;
         if let Some(like) = like {
             let former = like.symlink_metadata()?;
             // Only root can give a file away. Another user then owns it, who could replace it anyway.
             let owner = Some(former.uid()).filter(|_| rustix::process::geteuid().is_root());
-            fchown(&file, owner, Some(former.gid()))?;
+            match fchown(&file, owner, Some(former.gid())) {
+                // The user is not in the file's group. The user's own group gets no more than others have.
+                Err(_) if owner.is_none() => mode = (mode & 0o707) | ((mode & 0o007) << 3),
+                result => result?,
+            }
             let mut acl = [0_u8; 4096];
             if let Ok(length) = rustix::fs::lgetxattr(like, ACL, &mut acl[..]) {
                 rustix::fs::fsetxattr(&file, ACL, &acl[..length], rustix::fs::XattrFlags::empty())?;

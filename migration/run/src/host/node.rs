@@ -61,10 +61,7 @@ impl Node {
     pub(super) fn open(assignment: Assignment) -> Result<Node, HostError> {
         let node = Node { driver: open_driver(&assignment)?, store: Store::open(&assignment)?, assignment };
         if let Some(script) = node.driver.status()?.script
-            && (!script.starts_with(node.assignment.node_dir())
-                || (node.rolling().is_none()
-                    && node.store.read()?.intent.is_none()
-                    && node.store.read_latest()?.is_none()))
+            && !node.has_record_of(&script)?
         {
             return refuse(format!(
                 "its service starts {}, of which this plan has no record; check host and directory in the inventory",
@@ -72,6 +69,14 @@ impl Node {
             ));
         }
         Ok(node)
+    }
+
+    fn has_record_of(&self, script: &Path) -> Result<bool, HostError> {
+        if self.rolling().is_none() && !self.is_rolling_script(Some(script)) {
+            return Ok(script.starts_with(self.assignment.node_dir()) && self.store.read()?.intent.is_some());
+        }
+        let has_state = self.store.read_migration()?.is_some() || self.store.read_latest()?.is_some();
+        Ok(script.starts_with(self.assignment.node_dir()) && has_state)
     }
 
     /// None in a migration.
@@ -92,9 +97,8 @@ impl Node {
                 false => Ok(()),
             };
         }
-        let is_replaced = stored.setup() != Setup::SelfContained
-            && script.is_some()
-            && script == script::path(&self.assignment, Setup::Changed).as_deref();
+        let is_replaced =
+            ![Setup::Original, Setup::SelfContained].contains(&stored.setup()) && self.is_rolling_script(script);
         match self.store.read_latest()? {
             Some(Stored { is_restarting: true, rolling: Some(other), .. }) => {
                 refuse(format!("{} has not finished its restart. Repeat that command first", other.procedure.purpose()))
@@ -104,6 +108,16 @@ impl Node {
             }
             _ => Ok(()),
         }
+    }
+
+    fn is_rolling_script(&self, script: Option<&Path>) -> bool {
+        script.is_some() && script == script::path(&self.assignment, Setup::Changed).as_deref()
+    }
+
+    /// The script that the service is meant to start in a migration.
+    fn script_of(&self, stored: &Stored) -> Option<PathBuf> {
+        let has_rolling_script = stored.had_script && stored.setup() == Setup::Original;
+        script::path(&self.assignment, if has_rolling_script { Setup::Changed } else { stored.setup() })
     }
 
     fn script_text(&self, setup: Setup) -> Result<Option<String>, HostError> {
@@ -134,7 +148,8 @@ impl Node {
         self.check_is_not_shared(&stored, service.script.as_deref())?;
         let is_configured = match self.rolling() {
             Some(node) => node.is_configured(&stored, &service)?,
-            None => service.script == script::path(&self.assignment, stored.setup()),
+            None if stored.is_untouched() && self.is_rolling_script(service.script.as_deref()) => true,
+            None => service.script == self.script_of(&stored),
         };
         let process = match (NodeProcess::find(&service.pids)?, self.rolling()) {
             (Some(process), _) if stored.stopping == Some(process.id()) => Process::Stopping,
@@ -219,17 +234,23 @@ impl Node {
     fn begin(&self, intent: Intent, stopping: Option<NodeProcess>) -> Result<Launch, HostError> {
         let launch = self.launch()?;
         if self.rolling().is_none() {
-            self.store.forget_rolling()?;
             self.write_script(intent, &launch)?;
         }
+        let has_script = self.is_rolling_script(self.driver.status()?.script.as_deref());
         let dependents = self.driver.unit().map(Systemd::dependents).transpose()?.unwrap_or_default();
         self.store.update(|stored| {
+            if stored.is_untouched() {
+                stored.had_script = has_script;
+            }
             stored.intent = Some(intent);
             stored.is_restarting = true;
             stored.stopping = stopping.map(|process| process.id());
             stored.launch = Some(launch.clone());
             stored.dependents.extend(dependents);
         })?;
+        if self.rolling().is_none() {
+            self.store.forget_rolling()?;
+        }
         Ok(launch)
     }
 
@@ -239,7 +260,7 @@ impl Node {
             Some(unit) => unit.restore_zookeeper()?,
             None => {}
         }
-        self.driver.configure(script::path(&self.assignment, setup).as_deref(), launch)
+        self.driver.configure(self.script_of(&self.store.read()?).as_deref(), launch)
     }
 
     fn start(&self, intent: Intent) -> Result<(), HostError> {

@@ -18,7 +18,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_files::names::run::APACHE_4_FILE;
+use kedge_files::names::run::{APACHE_4_FILE, KRAFT_FILE, MIGRATION_FILE};
 use kedge_plan::{
     procedure::Procedure,
     rolling::{Change, Latest, NodeSurvey, Program},
@@ -58,7 +58,6 @@ struct Baseline {
     script: Option<(PathBuf, String)>,
     /// Its properties file, without links.
     file: PathBuf,
-    is_kraft_file: bool,
     /// The entries that this file had for the keys that change.
     entries: settings::Entries,
 }
@@ -171,7 +170,6 @@ impl RollingNode<'_> {
         };
         let file = real_file(launch)?;
         let content = settings::read(launch, &file)?;
-        let roles = settings::entries(&content, ["process.roles"].into_iter())?;
         let keys = match self.change {
             Change::Configure { set, unset, .. } => set.union(unset).map(String::as_str).collect(),
             _ => Vec::new(),
@@ -181,7 +179,6 @@ impl RollingNode<'_> {
             program: programs::of_process(&process, launch)?,
             words: programs::absolute_words(&process, launch),
             script,
-            is_kraft_file: roles.values().any(Option::is_some) || launch.overrides.contains_key("process.roles"),
             entries: settings::entries(&content, keys.into_iter())?,
             file,
         })
@@ -211,6 +208,12 @@ impl RollingNode<'_> {
         match self.change {
             Change::Configure { .. } => {
                 settings::check_can_replace(launch, &baseline.file)?;
+                let (migration, converted) = (self.assignment.file(MIGRATION_FILE), self.assignment.file(KRAFT_FILE));
+                if Path::new(&migration).canonicalize().is_ok_and(|it| it == baseline.file)
+                    && Path::new(&converted).exists()
+                {
+                    return refuse(format!("kedge migrate run will start it with {converted}. Finish that first"));
+                }
                 view.changed_files.push(baseline.file);
             }
             Change::Move { to: Target::Apache4 } => {

@@ -341,6 +341,7 @@ mod tests {
             secret_file: None,
             route: plan.route,
             rolling: None,
+            accepts_loss: false,
             plan_id: plan.id,
             cluster_id: plan.cluster_id,
             zookeeper: plan.zookeeper,

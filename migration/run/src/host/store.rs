@@ -44,6 +44,9 @@ pub(super) struct Stored {
     #[serde(default)]
     pub dependents: BTreeSet<String>,
     pub journal: Vec<Entry>,
+    /// Before the migration, a rolling upgrade had given the service a start script.
+    #[serde(default)]
+    pub had_script: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rolling: Option<Record>,
 }

@@ -16,7 +16,11 @@ use kedge_inspect::{converted_file, tree};
 use kedge_log::{OsFileSystem, check_reserve};
 use kedge_migration::node_api::ProblemView;
 use kedge_net::listener::{self, SocketOptions};
-use kedge_plan::{routes::Route, steps::Setup};
+use kedge_plan::{
+    rolling::Change,
+    routes::Route,
+    steps::{Setup, Target},
+};
 
 use super::{apache, report_problems, rolling, write_migration_file};
 use crate::{
@@ -34,7 +38,12 @@ pub(super) fn check(
 ) -> Result<(), ToolError> {
     let assignment = &job.assignment;
     if is_going_back {
-        return check_original(job).and_then(|()| rolling::check_former_directories(job));
+        // After a move to Apache Kafka 4, the node keeps its new file.
+        let needs_original = assignment.change() != Some(&Change::Move { to: Target::Apache4 });
+        return needs_original
+            .then_some(job)
+            .map_or(Ok(()), check_original)
+            .and_then(|()| rolling::check_way_back(job));
     }
     if let Some(anchor) = job.anchor.as_ref().filter(|anchor| files::anchor(&anchor.path).as_ref() != Some(anchor)) {
         return Err(ToolError(format!(

@@ -6,10 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_admin::kraft_properties;
+use kedge_admin::{kraft_properties, retention};
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::{DirectoryState, Properties, Verdict, judge_lines, kraft::NodeFile};
-use kedge_files::names::run::APACHE_4_FILE;
+use kedge_files::names::run::{APACHE_4_FILE, MIGRATION_FILE};
 use kedge_log::META_PROPERTIES;
 use kedge_migration::handover::ClusterFacts;
 use kedge_plan::{
@@ -23,6 +23,7 @@ use crate::{
     protocol::{Job, TaskOutput},
 };
 
+const FUTURE_LIMIT_KEY: &str = "log.message.timestamp.after.max.ms";
 const METADATA_DIR_KEY: &str = "metadata.log.dir";
 
 /// The node's settings in one file, with the overrides of its command line.
@@ -43,10 +44,13 @@ impl Merged {
             let edited = job.launch.properties_file.insert(dir.join("edited.properties"));
             replace(edited, &settings::edited(&content, entries).map_err(ToolError::new)?)?;
         }
-        let path = write_migration_file(&job, dir)?;
+        Merged::read(write_migration_file(&job, dir)?)
+    }
+
+    fn read(path: PathBuf) -> Result<Merged, ToolError> {
         let mut properties = read_properties(&path)?;
-        properties.settle_directories(DirectoryState::under).map_err(in_file(&original))?;
-        Ok(Merged { file: NodeFile::read(&properties).map_err(in_file(&original))?, path, properties })
+        properties.settle_directories(DirectoryState::under).map_err(ToolError::new)?;
+        Ok(Merged { file: NodeFile::read(&properties).map_err(ToolError::new)?, path, properties })
     }
 
     /// Where the node keeps the metadata log.
@@ -74,6 +78,7 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
                 return Err(ToolError(format!("its command line overrides {key}, so its file has no effect on that")));
             }
             check_directories(job, present.as_ref(), &new)?;
+            present.iter().try_for_each(|present| check_retention(job, present, &new))?;
             review_keys(set, program, &new, output)?;
         }
         Change::Move { to: Target::Apache4 } => {
@@ -84,6 +89,12 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
         Change::Move { to: Target::Kedge } => {
             check::check_options(job, false, output)?;
             check::review_for_kedge(job, &new.properties, &new.file, output)?;
+            if job.assignment.node.is_broker() && new.properties.get(FUTURE_LIMIT_KEY).is_none() {
+                output.warnings.push(format!(
+                    "Apache Kafka 4 rejects records whose timestamp is more than an hour ahead, and Kedge does not. To keep that, \
+                     set {FUTURE_LIMIT_KEY}=3600000."
+                ));
+            }
         }
         Change::Restart { .. } | Change::Upgrade => {}
     }
@@ -101,6 +112,18 @@ fn check_node_id(job: &Job, merged: &Merged) -> Result<(), ToolError> {
     }
 }
 
+fn check_retention(job: &Job, present: &Merged, next: &Merged) -> Result<(), ToolError> {
+    let [present, next] = [present, next].map(|it| move |key: &str| it.properties.get(key).map(str::to_owned));
+    let losses = retention::losses(&present, &next);
+    match losses.is_empty() || job.assignment.accepts_loss || !job.assignment.node.is_broker() {
+        true => Ok(()),
+        false => Err(ToolError(format!(
+            "it would delete records that it keeps now, with {}. That cannot be undone. To allow it, pass --accept-loss",
+            losses.join(", and ")
+        ))),
+    }
+}
+
 fn check_none_is_dropped(present: &Merged, new: &Merged, is_needed: impl Fn(&Path) -> bool) -> Result<(), ToolError> {
     let new_dirs: Vec<PathBuf> = new.file.log_dirs.iter().filter_map(|dir| dir.canonicalize().ok()).collect();
     let is_dropped = |dir: &&PathBuf| is_needed(dir) && dir.canonicalize().is_ok_and(|dir| !new_dirs.contains(&dir));
@@ -113,18 +136,29 @@ fn check_none_is_dropped(present: &Merged, new: &Merged, is_needed: impl Fn(&Pat
     }
 }
 
-/// A log directory that the change has added may have replicas by now.
-pub(super) fn check_former_directories(job: &Job) -> Result<(), ToolError> {
-    if !settings::has_log_dirs(&job.former_entries) {
-        return Ok(());
-    }
+/// Compares the node's present settings with those to which `--back` returns it, in a migration too.
+pub(super) fn check_way_back(job: &Job) -> Result<(), ToolError> {
     let dir = tempfile::tempdir()?;
-    let present = Merged::write(job, &settings::Entries::new(), dir.path())?;
+    let present = match job.assignment.change() {
+        Some(Change::Configure { .. }) => Merged::write(job, &settings::Entries::new(), dir.path()),
+        Some(Change::Move { to: Target::Apache4 }) => {
+            return check::check_with_kedge(job, Path::new(&job.assignment.file(APACHE_4_FILE)));
+        }
+        None if job.setup >= Setup::Migration && job.launch.properties_file.is_some() => {
+            Merged::read(job.assignment.files_dir().join(MIGRATION_FILE))
+        }
+        _ => return Ok(()),
+    };
+    // No node starts with a file that cannot be read, and the way back has to work then.
+    let Ok(present) = present else { return Ok(()) };
+    let former = Merged::write(job, &job.former_entries, dir.path())?;
+    check_retention(job, &present, &former)?;
+    // A log directory that was added may have replicas by now.
     let is_replica = |entry: &fs::DirEntry| entry.path().is_dir() && entry.file_name() != "lost+found";
     // A directory that cannot be read may have some.
     let has_replicas =
         |dir: &Path| dir.read_dir().map_or(true, |mut entries| entries.any(|it| it.as_ref().map_or(true, is_replica)));
-    check_none_is_dropped(&present, &Merged::write(job, &job.former_entries, dir.path())?, has_replicas)
+    check_none_is_dropped(&present, &former, has_replicas)
 }
 
 /// A node without one of its directories would start empty, and a roll would do that to every replica.

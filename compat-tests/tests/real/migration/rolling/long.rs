@@ -31,7 +31,7 @@ fn separate_controllers_and_brokers_survive_a_kill_at_every_event() {
     let nodes = ClusterBuilder::new(&site, Route::KRaft, shape).configure();
     let cluster = start(&site, nodes.controllers, nodes.brokers);
     cluster.install_apache(ClassPath::Kafka3_9_2);
-    let ids = [1, 2, 3001, 3002, 3003];
+    let ids = [1, 2, 3000, 3001, 3002];
     let mut load = Load::start(&site, &cluster.bootstrap, "orders", 1, 20);
     let with_kills = |arguments: &str, exit_code| run_with_kills(|| cluster.start_rolling(arguments), exit_code);
     let starts = || ids.map(|id| cluster.starts(id));

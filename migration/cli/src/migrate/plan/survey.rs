@@ -28,7 +28,9 @@ const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, ToolError> {
     let (summary, asked) = preflight::inspect(places, connect).await?;
     if summary.controller.as_ref().is_some_and(|controller| controller.kraft_epoch >= 0) {
-        return Err(ToolError::new("a KRaft quorum already controls this cluster; see kedge migrate status. To continue to Apache Kafka 4, use kedge rolling move"));
+        return Err(ToolError::new(
+            "a KRaft quorum already controls this cluster; see kedge migrate status. To continue to Apache Kafka 4, use kedge rolling move",
+        ));
     }
     if summary.brokers.is_empty() {
         return Err(ToolError(format!(

@@ -146,15 +146,15 @@ impl Starts<'_> {
             Change::Restart { .. } | Change::Configure { .. } => self.as_before(),
             Change::Upgrade => self.with_version(is_changed)?,
             Change::Move { to: Target::Apache4 } if is_changed => self.generated(None, converted()),
-            // A file for ZooKeeper mode no longer fits once Apache Kafka has had the log directories.
-            Change::Move { to: Target::Apache4 } if !self.baseline.is_kraft_file => self
+            // The former file lacks the operator's later edits, and may be one for ZooKeeper mode.
+            Change::Move { to: Target::Apache4 } => self
                 .generated(Some(self.program_path()), ["server".to_owned()].into_iter().chain(converted()).collect()),
             Change::Move { to: Target::Kedge } if is_changed => {
                 let words = ["server".to_owned(), self.baseline.file.display().to_string()];
                 let words = words.into_iter().chain(override_arguments(&self.launch.overrides));
                 self.generated(Some(&self.assignment.host.kedge), words.collect())
             }
-            Change::Move { .. } => {
+            Change::Move { to: Target::Kedge } => {
                 let overwritten = self.baseline.script.as_ref().filter(|(path, _)| *path == self.new_script());
                 Start { text: overwritten.map(|(_, text)| text.clone()), ..self.as_before() }
             }

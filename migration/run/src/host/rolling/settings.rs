@@ -124,6 +124,11 @@ fn as_writer(
 }
 
 pub(super) fn check_can_replace(launch: &Launch, path: &Path) -> Result<(), HostError> {
+    // The command line can make any file pass for the node's, and root must not be led to edit that.
+    let file = parse(&read(launch, path)?)?;
+    if ["process.roles", "zookeeper.connect"].iter().all(|key| file.get(key).is_none()) {
+        return refuse(format!("{} has neither process.roles nor zookeeper.connect", path.display()));
+    }
     let dir = kedge_files::parent(path);
     as_writer(launch, path, || {
         rustix::fs::access(dir, Access::WRITE_OK).or_else(|error| {
@@ -140,6 +145,7 @@ pub(super) fn replace(launch: &Launch, path: &Path, entries: &Entries) -> Result
     if has(launch, path, entries)? {
         return Ok(());
     }
+    check_can_replace(launch, path)?;
     let content = edited(&read(launch, path)?, entries)?;
     as_writer(launch, path, || {
         let mode = path.symlink_metadata().map_err(HostError::at(path))?.mode();
@@ -200,7 +206,7 @@ mod tests {
     fn a_replaced_file_keeps_its_permissions() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("server.properties");
-        fs::write(&path, "a=1\n").unwrap();
+        fs::write(&path, "process.roles=broker\na=1\n").unwrap();
         fs::set_permissions(&path, fs::Permissions::from_mode(0o640)).unwrap();
         let (launch, entries) = (Launch { uid: geteuid().as_raw(), ..Launch::default() }, change(&[("a", "2")], &[]));
         assert!(!has(&launch, &path, &entries).unwrap());

@@ -310,6 +310,37 @@ fn a_flipped_bit_in_any_index_is_corrected_or_harmless() {
 }
 
 #[test]
+fn indexes_that_are_swapped_between_two_segments_are_corrected() {
+    let expected = answers(&start(&written()).log);
+    for extensions in [&["index"][..], &["timeindex"], &["txnindex"], &["index", "timeindex", "txnindex"]] {
+        let paths = files(&written(), extensions[extensions.len() - 1]);
+        let mut corrections = 0;
+        for (one, other) in (0..paths.len()).flat_map(|other| (0..other).map(move |one| (one, other))) {
+            let bench = written();
+            let records = content(&bench);
+            let path = |index: usize, extension| {
+                bench.path("d1/orders-0").join(paths[index].file_name().unwrap()).with_extension(extension)
+            };
+            for extension in extensions {
+                let [first, second] = [one, other].map(|index| fs::read(path(index, extension)).unwrap());
+                fs::write(path(one, extension), second).unwrap();
+                fs::write(path(other, extension), first).unwrap();
+            }
+            // Otherwise the start would notice the transaction indexes, and leave nothing to the scrub.
+            use_by_another_program(&bench);
+            let replica = start(&bench);
+            let findings = scrub(&replica.log);
+            corrections += findings.corrections;
+            let case = format!("{extensions:?} of the segments {one} and {other}");
+            assert_eq!((findings.damaged_segments, answers(&replica.log)), (0, expected.clone()), "{case}");
+            assert_eq!(scrub(&replica.log), Findings::default(), "{case}");
+            assert!(content(&bench) == records, "{case}");
+        }
+        assert!(corrections > 0, "{extensions:?}");
+    }
+}
+
+#[test]
 fn a_removed_transaction_index_is_written_again() {
     let bench = written();
     let expected = answers(&start(&written()).log);

@@ -101,9 +101,8 @@ names! { IN_PARTITION:
         "An empty file that says that this segment is damaged, and not repaired yet.",
         NO_CONTENT;
     REMOVED_REPLICA = "kedge-removed-replica" in "{}",
-        "In a `-delete` directory: the partition and high watermark of a reassigned replica, whose log is kept until another replica is \
-         known to be intact.",
-        "The broker logs a warning, and neither uses nor deletes the directory.";
+        "In a `-delete` or `-stray` directory: the partition and high watermark of a former replica, whose log a repair can read.",
+        "The broker logs a warning, and neither uses nor deletes a `-delete` directory. A stray log is used without its high watermark.";
 }
 
 names! { IN_METADATA_LOG:

@@ -97,6 +97,11 @@ fn parse_partition(name: &str) -> Option<TopicPartition> {
     Some(TopicPartition::new(topic, partition.parse().ok()?))
 }
 
+/// The partition of a [`suffixed_directory`]. None if the name may have been cut, because what is left can name another partition.
+pub(crate) fn partition_of_suffixed(name: &str) -> Option<TopicPartition> {
+    parse_partition(name.rsplit_once('.').filter(|_| name.len() < NAME_BYTES_MAX)?.0)
+}
+
 /// Name of a partition's directory while it waits for deletion, or as a stray: `<topic>-<partition>.<hex of unique>-<suffix>`,
 /// the front cut so that the whole fits a file name.
 pub(crate) fn suffixed_directory(topic_partition: &TopicPartition, unique: Uuid, suffix: &str) -> String {

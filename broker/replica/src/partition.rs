@@ -206,6 +206,8 @@ pub struct Partition {
     pub(crate) log_end_moved: Waiters,
     /// Woken when high watermark, ISR, role or the log start of a replica move.
     pub(crate) high_watermark_moved: Waiters,
+    /// See [`Partition::of_kept_log`].
+    is_kept_log: bool,
 }
 
 impl std::fmt::Debug for Partition {
@@ -239,7 +241,13 @@ impl Partition {
             idle_marks: Mutex::default(),
             log_end_moved: Waiters::default(),
             high_watermark_moved: Waiters::default(),
+            is_kept_log: false,
         }
+    }
+
+    /// Serves a removed or stray log to a repair. Its errors do not affect a replica that this broker has of the same partition.
+    pub(crate) fn of_kept_log(id: TopicIdPartition, log: Arc<PartitionLog>, context: Arc<ReplicaContext>) -> Partition {
+        Partition { is_kept_log: true, ..Partition::new(id, log, 1, context) }
     }
 
     pub(crate) fn id(&self) -> TopicIdPartition {
@@ -590,12 +598,12 @@ impl Partition {
     pub(crate) fn failure_of(&self, error: &LogError) -> Option<Failure> {
         let is_repaired = error.corrupt_segment().is_some() && !self.log().is_offline();
         let failure = if error.is_missing_file() { Failure::Replica } else { Failure::Directory };
-        (error.is_storage() && !is_repaired).then_some(failure)
+        (error.is_storage() && !is_repaired && !self.is_kept_log).then_some(failure)
     }
 
     /// Has a segment scrubbed soon if the error has met damage in it.
     pub(crate) fn suspect_damage(&self, error: &LogError) {
-        if let Some(base_offset) = error.corrupt_segment() {
+        if let Some(base_offset) = error.corrupt_segment().filter(|_| !self.is_kept_log) {
             self.context.scrubber.suspect(self.id, base_offset);
         }
     }

@@ -31,6 +31,7 @@ pub(crate) struct Scrubber {
     pub(crate) repair_due: Notify,
     cannot_serve: Arc<Notify>,
     pub(crate) log_removed: Notify,
+    pub(crate) strays_set_aside: Notify,
     rate: ByteRate,
     bytes_per_second_max: f64,
     /// Only the replicas to which something has happened.
@@ -98,6 +99,7 @@ impl Scrubber {
             repair_due: Notify::new(),
             cannot_serve,
             log_removed: Notify::new(),
+            strays_set_aside: Notify::new(),
             rate: ByteRate::default(),
             bytes_per_second_max: config.scrub.bytes_per_second_max,
             replicas: Mutex::default(),

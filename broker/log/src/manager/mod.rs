@@ -13,12 +13,14 @@ mod placed;
 mod removed;
 mod repair;
 mod shutdown;
+mod strays;
 mod upkeep;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, atomic::AtomicBool};
 
+use kedge_files::names::STRAYS_DIR;
 use kedge_protocol::Uuid;
 use parking_lot::{Mutex, RwLock};
 
@@ -28,6 +30,7 @@ use self::{
     damaged::DamagedLog,
     log_dir::{Checkpoints, LogDir},
     placed::{Placed, PlacedLogs},
+    strays::Stray,
 };
 use crate::Clock;
 use crate::LogConfig;
@@ -124,6 +127,7 @@ pub struct LogManager {
     futures: RwLock<BTreeMap<TopicPartition, Placed>>,
     /// By their directory.
     removed: Mutex<BTreeMap<PathBuf, Arc<PartitionLog>>>,
+    strays: Mutex<BTreeMap<TopicPartition, Vec<Arc<Stray>>>>,
     cleaning: Cleaning,
     has_new_scrub_times: AtomicBool,
     /// An Apache Kafka of before 3.7 may take the directories back.
@@ -176,6 +180,7 @@ impl LogManager {
             changes: Mutex::new(()),
             futures: RwLock::default(),
             removed: Mutex::default(),
+            strays: Mutex::default(),
             cleaning: Cleaning::default(),
             has_new_scrub_times: AtomicBool::new(false),
             is_kept_for_old_kafka: AtomicBool::new(false),
@@ -224,9 +229,8 @@ impl LogManager {
                 Some(DirectoryKind::Partition(topic_partition)) => partitions.push_back((topic_partition, path, false)),
                 Some(DirectoryKind::Future(topic_partition)) => partitions.push_back((topic_partition, path, true)),
                 Some(DirectoryKind::Delete) => self.load_deleted(dir, path)?,
-                Some(DirectoryKind::Stray) => {
-                    tracing::warn!("ignoring {}: it is a stray log, not a replica of this broker", path.display());
-                }
+                Some(DirectoryKind::Stray) => self.load_stray(dir, &log_dir.path, &name),
+                Some(DirectoryKind::Foreign) if name == STRAYS_DIR => self.load_hidden_strays(dir, &path),
                 Some(DirectoryKind::Foreign) => {}
                 None if path.is_symlink() => {
                     tracing::warn!("ignoring the symbolic link {}: it is not a partition directory", path.display())
@@ -541,11 +545,6 @@ impl LogManager {
     fn delete_later(&self, path: PathBuf) {
         let due_ms = self.clock.monotonic_now() + self.defaults().file_delete_delay_ms;
         self.cache.deletions.add(due_ms, Deleted::Directory(path));
-    }
-
-    /// Sets a partition aside that nobody assigns to this broker any more: renamed to `…-stray`, never removed by us.
-    pub fn mark_stray(&self, topic_partition: &TopicPartition) -> Result<PathBuf> {
-        self.rename_away(topic_partition, "stray")
     }
 
     fn rename_away(&self, topic_partition: &TopicPartition, suffix: &str) -> Result<PathBuf> {

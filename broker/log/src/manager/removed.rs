@@ -21,10 +21,14 @@ impl LogManager {
         let unknown = || LogError::UnknownPartition { partition: topic_partition.to_string() };
         let log = self.get(topic_partition).ok_or_else(unknown)?;
         let path = self.rename_away(topic_partition, "delete")?;
-        let content = BTreeMap::from([(topic_partition.clone(), log.high_watermark())]);
-        self.removed.lock().insert(path.clone(), log);
+        self.removed.lock().insert(path, log.clone());
         self.delete_future(topic_partition)?;
-        write_private_checkpoint(self.file_system(), &path.join(REMOVED_REPLICA), &content)
+        self.write_removed_marker(&log)
+    }
+
+    pub(super) fn write_removed_marker(&self, log: &PartitionLog) -> Result<()> {
+        let content = BTreeMap::from([(log.topic_partition().clone(), log.high_watermark())]);
+        write_private_checkpoint(self.file_system(), &log.directory().join(REMOVED_REPLICA), &content)
     }
 
     /// The logs that are kept.
@@ -69,7 +73,7 @@ impl LogManager {
         Ok(())
     }
 
-    fn open_removed(
+    pub(super) fn open_removed(
         &self,
         dir: usize,
         path: &Path,
@@ -79,7 +83,7 @@ impl LogManager {
         // Only its last segment is recovered. Whoever reads from it checks every batch.
         let open = OpenLog::new(self.cache.clone(), path.to_owned(), topic_partition);
         let disk = self.dirs[dir].watch.clone();
-        let open = OpenLog { recovery_point: i64::MAX, high_watermark, disk, is_replica: true, ..open };
+        let open = OpenLog { is_taken_as_synced: true, high_watermark, disk, is_replica: true, ..open };
         let (log, _) = PartitionLog::open_unconfigured(open)?;
         log.release();
         Ok(log)

@@ -109,6 +109,9 @@ pub struct OpenLog {
     pub clean_shutdown: bool,
     /// From `recovery-point-offset-checkpoint`, else 0.
     pub recovery_point: i64,
+    /// The log has no recovery point, because it is no longer a replica, and all its records count as synced. Only its last segment is
+    /// verified, and nothing in it is taken for a torn write that may be cut without a copy. That says nothing about where it has to end.
+    pub is_taken_as_synced: bool,
     /// From `log-start-offset-checkpoint`, else 0.
     pub log_start_offset: i64,
     /// From `replication-offset-checkpoint`, else 0; kept inside the log's offsets.
@@ -138,6 +141,7 @@ impl OpenLog {
             config: LogConfig::default(),
             clean_shutdown: false,
             recovery_point: 0,
+            is_taken_as_synced: false,
             log_start_offset: 0,
             high_watermark: 0,
             producer_expiration_ms: 86_400_000,
@@ -149,14 +153,19 @@ impl OpenLog {
         }
     }
 
-    /// The checkpoints prove that the log had the records below this offset.
-    fn synced_or_committed_end(&self) -> i64 {
-        self.recovery_point.max(self.high_watermark)
+    /// An upper bound of the records that count as synced.
+    fn synced_bound(&self) -> i64 {
+        if self.is_taken_as_synced { i64::MAX } else { self.recovery_point }
     }
 
-    /// An offset that the log has reached. A recovery point of `i64::MAX` only says to trust every sealed segment.
+    /// Below this bound, a bad batch is damage and not a torn write.
+    fn synced_or_committed_bound(&self) -> i64 {
+        self.synced_bound().max(self.high_watermark)
+    }
+
+    /// The checkpoints prove that the log had the records below this offset.
     fn known_end(&self) -> i64 {
-        if self.recovery_point == i64::MAX { self.high_watermark } else { self.synced_or_committed_end() }
+        self.recovery_point.max(self.high_watermark)
     }
 }
 
@@ -454,7 +463,7 @@ impl Loader {
 
     /// The base offset of the first segment that has to be recovered, if any.
     fn first_unrecovered(&self, base_offsets: &BTreeSet<i64>) -> Option<i64> {
-        let recovery_point = (!self.open.clean_shutdown).then_some(self.open.recovery_point);
+        let recovery_point = (!self.open.clean_shutdown).then_some(self.open.synced_bound());
         let offset = recovery_point.into_iter().chain(self.recovering_from).min()?;
         base_offsets.range(..=offset).next_back().or(base_offsets.first()).copied()
     }
@@ -594,7 +603,7 @@ impl Loader {
         producers: ProducerState,
     ) -> Result<(PartitionLog, LoadReport)> {
         let recovery_point =
-            if self.open.clean_shutdown { log_end_offset } else { self.open.recovery_point.clamp(0, log_end_offset) };
+            if self.open.clean_shutdown { log_end_offset } else { self.open.synced_bound().clamp(0, log_end_offset) };
         let completeness = self.completeness();
         let now_ms = self.open.cache.clock().monotonic_now();
         let log = PartitionLog {

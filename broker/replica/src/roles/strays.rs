@@ -1,8 +1,8 @@
 //! Sets aside the logs that the metadata does not assign to this broker, by renaming them to `…-stray`.
 //!
 //! Here the broker has only its own reading of the metadata, and no request to delete anything. A stray log therefore
-//! keeps its records, and an operator can bring it back. Only a future log is deleted, because it is a partial copy of
-//! another log. The [parent module](super) has the argument.
+//! keeps its records. A repair can read them (`scrub/strays.rs`), and an operator can bring the log back. Only a future
+//! log is deleted, because it is a partial copy of another log. The [parent module](super) has the argument.
 
 use kedge_log::{LogError, PartitionLog, TopicPartition};
 use kedge_metadata_state::{Authority, BrokerId, Image, Touched};

@@ -4,6 +4,7 @@
 //! - `passes`: scrubs logs in the background, on request, and where a read has met damage.
 //! - `repair`: replaces damaged parts with the batches that `peers` fetches.
 //! - `removed`: keeps the log of a reassigned replica until the leader's is known to be intact.
+//! - `strays`: offers the logs that this broker has set aside to the replicas of their partitions.
 //!
 //! # Guarantee
 //!
@@ -45,6 +46,7 @@ mod passes;
 mod peers;
 mod removed;
 mod repair;
+mod strays;
 
 use std::sync::Arc;
 
@@ -62,6 +64,7 @@ pub(crate) fn start(manager: &Arc<ReplicaManager>) -> Vec<JoinHandle<()>> {
         tokio::spawn(passes::run_suspected(weak(), context())),
         tokio::spawn(repair::run(weak(), context())),
         tokio::spawn(removed::run(weak(), context())),
+        tokio::spawn(strays::run(weak(), context())),
     ];
     tasks.extend(manager.config.scrub.interval.map(|interval| tokio::spawn(passes::run_background(weak(), interval))));
     tasks

@@ -81,7 +81,7 @@ fn next_step(status: Option<&ReplicaStatus>, scrubbing: Scrubbing) -> Next {
     }
 }
 
-/// Of several removed logs of one partition, the one that repairs read.
+/// Of several removed or stray logs of one partition, the one that repairs read.
 ///
 /// A partition can be assigned to a broker and removed more than once, and the longest log is the most likely to have
 /// the wanted offsets. A poor choice does no harm, because the repair checks the epoch of each batch.
@@ -109,18 +109,18 @@ impl ReplicaManager {
     pub(crate) fn find_for_repair(&self, id: TopicIdPartition, offset: i64) -> Result<Arc<Partition>, ErrorCode> {
         match self.find(id) {
             Ok(partition) if offset < partition.log().log_end_offset() => Ok(partition),
-            found => self.find_removed(id).map_or(found, Ok),
+            found => self.find_kept(id).unwrap_or(found),
         }
     }
 
-    /// A replica without a role, for the most complete removed log of a partition.
-    fn find_removed(&self, id: TopicIdPartition) -> Option<Arc<Partition>> {
+    /// A replica without a role, for the most complete removed or stray log of a partition.
+    fn find_kept(&self, id: TopicIdPartition) -> Option<Result<Arc<Partition>, ErrorCode>> {
         let image = self.context.image();
         let name = TopicPartition::new(image.topics.by_id.get(&id.topic_id)?.name.as_str(), id.partition_id);
         let logs = self.logs.removed_logs().into_iter();
         let own = logs.filter(|log| *log.topic_partition() == name && partition_of(&image, log).is_some());
-        let log = longest(own)?;
-        Some(Arc::new(Partition::new(id, log, 1, self.context.clone())))
+        let log = self.strays_for_repair(&image, id, &name).map(|strays| longest(strays.into_iter().chain(own)));
+        Some(log.transpose()?.map(|log| Arc::new(Partition::of_kept_log(id, log, self.context.clone()))))
     }
 
     /// Deletes the logs that are not needed any more. Returns the scrubs that the others wait for.

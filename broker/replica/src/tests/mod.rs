@@ -14,6 +14,7 @@ mod replication;
 mod retries;
 mod scrub;
 mod storage;
+mod strays;
 
 use std::{
     sync::{

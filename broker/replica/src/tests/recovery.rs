@@ -21,7 +21,7 @@ fn restarted(broker_id: BrokerId, damaged: &[i64], lines: &[&str]) -> TestBroker
     restarted_after(broker_id, lines, |log| damaged.iter().for_each(|offset| flip(log, *offset, IN_VALUE)))
 }
 
-fn fill(log: &PartitionLog, end_offset: i64) {
+pub(super) fn fill(log: &PartitionLog, end_offset: i64) {
     append_uncommitted(log, end_offset);
     log.set_high_watermark(end_offset);
 }

@@ -77,7 +77,7 @@ fn ask(pair: &Pair, index: usize, action: Action) -> ReplicaStatus {
 }
 
 /// What `kedge scrub` does. Returns why the repair has failed on each of these brokers.
-async fn run_scrub(pair: &Pair, indexes: &[usize], then: Action) -> Vec<Option<String>> {
+pub(super) async fn run_scrub(pair: &Pair, indexes: &[usize], then: Action) -> Vec<Option<String>> {
     let ask_all = |action| indexes.iter().map(|index| ask(pair, *index, action)).collect::<Vec<_>>();
     ask_all(Action::Start);
     until(|| ask_all(Action::Describe).iter().all(|status| status.pending_bytes().is_none())).await;

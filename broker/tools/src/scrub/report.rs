@@ -166,6 +166,8 @@ pub(super) fn write_preview(ranges: &[String], cluster_id: &str, out: &mut impl 
     }
     writeln!(out, "These damaged records would be lost, if every other replica answers that it lacks them:")?;
     ranges.iter().try_for_each(|range| writeln!(out, "  {range}"))?;
+    writeln!(out, "The running brokers that keep a -delete or -stray log of this partition were asked too.")?;
+    writeln!(out, "A stopped broker that once had a replica may have these records, so start it first.")?;
     writeln!(out, "If the recovery of a log is waiting for their repair, that log would end before them,")?;
     writeln!(out, "and lose all later records too, even if an absent broker has them.")?;
     writeln!(out, "No records were removed. To remove them, add: --execute --cluster {cluster_id}")

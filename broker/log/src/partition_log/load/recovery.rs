@@ -97,7 +97,7 @@ impl Loader {
         segments.iter().try_for_each(|segment| self.forget_record(segment.base_offset))?;
         let mut producers = self.producers_or_suspend(scan_from)?;
         let markers = Vec::from_iter(self.epoch_markers.iter().map(|it| (it.leader_epoch, it.start_offset)));
-        let mut epochs = EpochRecovery::new(&self.epochs, self.open.recovery_point, &markers);
+        let mut epochs = EpochRecovery::new(&self.epochs, self.open.synced_bound(), &markers);
         let mut next_offset = scan_from;
         for (index, segment) in segments.iter().enumerate() {
             let segment_base_offset = segment.base_offset;
@@ -140,7 +140,7 @@ impl Loader {
     pub(super) fn write_snapshot_at(&mut self, base_offset: i64, producers: &ProducerState) -> Result<()> {
         let path = self.open.directory.join(FileKind::ProducerSnapshot.file_name(base_offset));
         // The next flush syncs the later ones.
-        write_snapshot(self.open.cache.file_system(), &path, producers, base_offset <= self.open.recovery_point)?;
+        write_snapshot(self.open.cache.file_system(), &path, producers, base_offset <= self.open.synced_bound())?;
         self.snapshots.insert(base_offset);
         self.outdated_snapshots.remove(&base_offset);
         Ok(())
@@ -162,7 +162,7 @@ impl Loader {
                 consecutive_from: epoch_markers::consecutive_from(&self.epoch_markers).filter(|_| later.is_empty()),
                 former_log_end: later.last().map(|last| last.base_offset).or(recovery_point),
             },
-            repairable_end: self.open.is_replica.then(|| self.open.synced_or_committed_end().min(limit)),
+            repairable_end: self.open.is_replica.then(|| self.open.synced_or_committed_bound().min(limit)),
         }
     }
 
@@ -216,7 +216,7 @@ impl Loader {
 
 /// Saves what recovery is about to cut, if it was synced or committed. The intact records after the damage may be the only copy.
 fn save_before_cut(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Result<()> {
-    let offsets = tail.first_offset..open.synced_or_committed_end();
+    let offsets = tail.first_offset..open.synced_or_committed_bound();
     if !open.is_replica || offsets.is_empty() {
         return Ok(());
     }
@@ -234,7 +234,7 @@ fn save_before_cut(open: &OpenLog, tail: Tail<'_>, later: &[Arc<Segment>]) -> Re
         }
         // The bytes were never synced, so this is what any power loss leaves. A full disk must not keep the replica
         // from starting then.
-        Err(error) if error.is_disk_full() && offsets.start >= open.recovery_point => {
+        Err(error) if error.is_disk_full() && offsets.start >= open.synced_bound() => {
             tracing::error!(%error, "{} is truncated at offset {} without a copy", path.display(), offsets.start);
             Ok(())
         }

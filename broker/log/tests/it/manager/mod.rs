@@ -13,6 +13,7 @@ mod lost_records;
 mod old_kafka;
 mod recovery;
 mod scrub;
+mod strays;
 mod truncation;
 
 use std::collections::BTreeMap;

@@ -160,7 +160,8 @@ impl BrokerStatus {
             broker if is_migrating_apache && !broker.is_registered => {
                 "has not reached the quorum (check its controller.quorum.voters and controller.listener.names)"
             }
-            broker if !broker.is_armed => "has not received the migration settings",
+            // The controller asks at intervals, so the settings may have arrived since its last answer.
+            broker if !broker.is_armed => "has yet to confirm that it has the migration settings",
             broker if !broker.is_registered => "is not registered with the quorum",
             // After the copy, the quorum would fence it and remove it from its ISRs, although it is healthy.
             broker if broker.has_stale_registration => "has restarted and is not registered with the quorum yet",

@@ -8,6 +8,7 @@ mod report;
 use std::{
     collections::{BTreeMap, BTreeSet},
     io::Write,
+    path::PathBuf,
     time::Duration,
 };
 
@@ -41,6 +42,9 @@ pub struct ScrubArgs {
     /// Scrubs the metadata files of all controllers instead of the brokers' logs: HOST:PORT pairs, separated by commas.
     #[arg(long, value_name = "SERVERS", conflicts_with_all = ["bootstrap_server", "topic", "broker_list"])]
     bootstrap_controller: Option<String>,
+    /// Properties file with client settings for --bootstrap-controller. The default is the file of --command-config.
+    #[arg(long, value_name = "FILE")]
+    controller_config: Option<PathBuf>,
     /// The topic to scrub [default: all topics].
     #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Option<String>,
@@ -70,7 +74,7 @@ pub struct ScrubArgs {
 pub fn run(args: &ScrubArgs, out: &mut impl Write) -> Result<(), ToolError> {
     if let Some(servers) = args.bootstrap_controller.as_deref()
         && let Some(client) =
-            args.connection.client_of(Some(servers), |it| AdminClient::of_controllers(it, "kedge-scrub"))?
+            args.to_controllers().client_of(Some(servers), |it| AdminClient::of_controllers(it, "kedge-scrub"))?
     {
         return block_on(scrub_controllers(client, args, out));
     }
@@ -128,6 +132,11 @@ async fn scrub_controllers(mut client: AdminClient, args: &ScrubArgs, out: &mut 
 }
 
 impl ScrubArgs {
+    fn to_controllers(&self) -> Connection {
+        let file = self.controller_config.as_ref().or(self.connection.command_config.as_ref());
+        Connection { bootstrap_server: None, command_config: file.cloned() }
+    }
+
     /// The brokers to ask, whether or not they are running.
     fn brokers(&self, metadata: &MetadataResponse, client: &AdminClient) -> Result<BTreeSet<i32>, ToolError> {
         let mut with_replicas = BTreeSet::new();

@@ -26,6 +26,7 @@ fn a_loss_is_previewed_and_accepted_only_with_execute_and_the_cluster_id() {
     let command = format!("--bootstrap-server {} --topic orders --partition 0 --accept-loss", cluster.address(BROKER));
     for (flags, expected) in [
         ("", "would be lost, if every other replica answers that it lacks them:\n  orders-0 on broker 4, offset"),
+        ("", "keep a -delete or -stray log of this partition were asked too"),
         ("--execute", "--cluster <ID>"),
         ("--execute --cluster other", "--cluster is other, but this is cluster"),
     ] {
@@ -44,7 +45,15 @@ fn a_controller_repairs_its_raft_log_on_request_and_starts_on_it() {
     cluster.assert_has_all_records();
     let segment = cluster.path(2, "data").join("__cluster_metadata-0/kedge-raft/00000000000000000001.wal");
     flip_bit(&segment, 200);
-    let (has_succeeded, output) = scrub(&format!("--bootstrap-controller {}", cluster.address(2)));
+    let [suitable, unsuitable] = ["PLAINTEXT", "NO_SUCH_PROTOCOL"].map(|protocol| {
+        let file = cluster.dir.path().join(protocol);
+        fs::write(&file, format!("security.protocol={protocol}")).unwrap();
+        file.display().to_string()
+    });
+    let command = format!("--bootstrap-controller {} --command-config {unsuitable}", cluster.address(2));
+    let (has_succeeded, output) = scrub(&command);
+    assert!(!has_succeeded && output.starts_with(&unsuitable), "{output}");
+    let (has_succeeded, output) = scrub(&format!("{command} --controller-config {suitable}"));
     let repaired = Vec::from_iter(output.lines().filter(|line| line.ends_with("which its log names: 1.")));
     assert!(has_succeeded && repaired.len() == 1 && repaired[0].starts_with("Controller 2 "), "{output}");
     cluster.wait_for(2, "repaired a damaged metadata file");

@@ -30,7 +30,7 @@ rm "$root/usr/lib/kedge/bin/kafka-server-start.sh" "$root/usr/lib/kedge/bin/kafk
 ln -s ../../../bin/kedge "$root/usr/lib/kedge/bin/kedge"
 cp -R "$tree/share/." "$root/usr/share/"
 gzip -9n "$root"/usr/share/man/man1/*.1
-install -D -m 644 "$tree/systemd/kedge.service" "$root/usr/lib/systemd/system/kedge.service"
+install -D -m 644 -t "$root/usr/lib/systemd/system" "$tree"/systemd/*
 sed 's#^log.dirs=.*#log.dirs=/var/lib/kedge#' "$tree/config/server.properties" >"$root/etc/kedge/server.properties"
 cp -R "$tree"/{compose,config,kubernetes,monitoring,run} "$root/usr/share/kedge/"
 install -D -m 644 "$here/LICENSE" "$root/usr/share/doc/kedge/copyright"

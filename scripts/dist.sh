@@ -49,7 +49,7 @@ SCRIPT
 done
 # Man pages and completions of bash, zsh and fish, laid out as /usr/share.
 "$tree/bin/kedge" share-files "$tree/share"
-install -m 644 "$here"/scripts/dist/systemd/*.service "$tree/systemd/"
+install -m 644 "$here"/scripts/dist/systemd/*.{service,timer} "$tree/systemd/"
 install -m 644 "$here"/scripts/dist/monitoring/* "$tree/monitoring/"
 install -m 755 "$here"/scripts/dist/run/*.sh "$tree/run/"
 install -m 644 "$here"/scripts/dist/run/*.yml "$tree/run/"

@@ -20,8 +20,8 @@ use serde::{Deserialize, Serialize};
 use super::secrets::Withheld;
 
 const NAME: &str = "kedge-metadata-backup ";
-const FORMAT_COMPLETE: &str = "1";
-const FORMAT_WITHOUT_SECRETS: &str = "2";
+const FORMAT_COMPLETE: u32 = 1;
+const FORMAT_WITHOUT_SECRETS: u32 = 2;
 
 /// What a controller or a broker knows.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -33,6 +33,9 @@ pub struct Backup {
     pub broker: Option<BrokerState>,
     /// The node was running, and its quorum had a leader.
     pub has_leader: bool,
+    /// The version of the command that has written the file. Kedge 0.2.0 does not write it, and a node does not send it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kedge_version: Option<String>,
 }
 
 /// The metadata at one offset. A recovery compares many of these, and decodes few.
@@ -101,6 +104,8 @@ impl Replica {
 /// Why bytes are no usable backup.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BackupError {
+    #[error("the file is empty")]
+    Empty,
     #[error("this is not a metadata backup. If it is compressed, unpack it first")]
     NoBackup,
     #[error("the backup has a format that this version of Kedge does not know")]
@@ -108,6 +113,8 @@ pub enum BackupError {
     #[error("the backup is damaged: {0}")]
     Damaged(String),
 }
+
+const TRUNCATED_HEADER: &str = "it is truncated within its header";
 
 pub(crate) fn damaged(problem: impl ToString) -> BackupError {
     BackupError::Damaged(problem.to_string())
@@ -169,6 +176,12 @@ impl Metadata {
     pub(crate) fn era(&self) -> Result<Era, BackupError> {
         self.era.map_or_else(|| Ok(Era::of(&self.image()?, self.leader_epoch)), Ok)
     }
+
+    /// Only what orders it among other copies, which is small. It has no [image](Metadata::image).
+    pub fn into_history(self) -> Result<Metadata, BackupError> {
+        let era = Some(self.era()?);
+        Ok(Metadata { era, snapshot: Bytes::new(), fingerprint: Fingerprint::default(), ..self })
+    }
 }
 
 pub fn encode(backups: &[Backup]) -> Vec<u8> {
@@ -177,9 +190,12 @@ pub fn encode(backups: &[Backup]) -> Vec<u8> {
     for metadata in backups.iter().filter_map(|backup| backup.metadata.as_ref()) {
         body.extend_from_slice(&metadata.snapshot);
     }
-    let is_complete = backups.iter().all(|backup| backup.withheld().is_none());
-    let format = if is_complete { FORMAT_COMPLETE } else { FORMAT_WITHOUT_SECRETS };
-    [format!("{NAME}{format}\n{}\n", checksum(&body)).as_bytes(), &body].concat()
+    [format!("{NAME}{}\n{}\n", format_version(backups), checksum(&body)).as_bytes(), &body].concat()
+}
+
+/// The number in the first line.
+pub(crate) fn format_version(backups: &[Backup]) -> u32 {
+    if backups.iter().all(|backup| backup.withheld().is_none()) { FORMAT_COMPLETE } else { FORMAT_WITHOUT_SECRETS }
 }
 
 fn checksum(body: &[u8]) -> String {
@@ -188,18 +204,29 @@ fn checksum(body: &[u8]) -> String {
 
 /// Checks the first bytes of a file, which may be anything and of any size.
 pub fn check_start(bytes: &[u8]) -> Result<(), BackupError> {
-    if bytes.starts_with(NAME.as_bytes()) { Ok(()) } else { Err(BackupError::NoBackup) }
+    match bytes {
+        [] => Err(BackupError::Empty),
+        _ if bytes.starts_with(NAME.as_bytes()) => Ok(()),
+        _ if NAME.as_bytes().starts_with(bytes) => Err(damaged(TRUNCATED_HEADER)),
+        _ => Err(BackupError::NoBackup),
+    }
 }
 
 pub fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
     check_start(&bytes)?;
-    match &take_line(&mut bytes)?[NAME.len()..] {
-        [.., b'\r'] => return Err(damaged("its line endings were converted; copy it as a binary file")),
-        format if [FORMAT_COMPLETE, FORMAT_WITHOUT_SECRETS].map(str::as_bytes).contains(&format) => {}
-        _ => return Err(BackupError::UnknownFormat),
+    let whole = bytes.clone();
+    match String::from_utf8_lossy(&take_line(&mut bytes)?[NAME.len()..]) {
+        format if format.ends_with('\r') => {
+            return Err(damaged("its line endings were converted; copy it as a binary file"));
+        }
+        format => match format.parse() {
+            Ok(FORMAT_COMPLETE | FORMAT_WITHOUT_SECRETS) => {}
+            Ok(_) => return Err(BackupError::UnknownFormat),
+            Err(_) => return Err(damaged("its first line has no format version")),
+        },
     }
     if take_line(&mut bytes)? != checksum(&bytes) {
-        return Err(damaged("it is incomplete or was changed, because its checksum does not match"));
+        return Err(cause_of_wrong_checksum(&whole));
     }
     let mut backups: Vec<Backup> = serde_json::from_slice(&take_line(&mut bytes)?).map_err(damaged)?;
     for metadata in backups.iter_mut().filter_map(|backup| backup.metadata.as_mut()) {
@@ -211,19 +238,31 @@ pub fn decode(mut bytes: Bytes) -> Result<Vec<Backup>, BackupError> {
     Ok(backups)
 }
 
+fn cause_of_wrong_checksum(bytes: &Bytes) -> BackupError {
+    let size = bytes.len();
+    match declared_size(bytes) {
+        Ok(declared) if declared > size => damaged(format!("it is truncated, and has {size} of its {declared} bytes")),
+        Ok(declared) if declared < size => damaged(format!("it has {size} bytes instead of {declared}")),
+        Err(truncated) if truncated == damaged(TRUNCATED_HEADER) => truncated,
+        _ => damaged("its content has changed, because its checksum does not match"),
+    }
+}
+
+/// The size of the backup with which `bytes` begin, according to its header.
+fn declared_size(bytes: &Bytes) -> Result<usize, BackupError> {
+    let mut rest = bytes.clone();
+    let [_name, _checksum, json] = [(); 3].map(|()| take_line(&mut rest));
+    let backups: Vec<Backup> = serde_json::from_slice(&json?).map_err(damaged)?;
+    let snapshots = backups.iter().filter_map(|backup| backup.metadata.as_ref());
+    Ok(snapshots.fold(bytes.len() - rest.len(), |sum, metadata| sum.saturating_add(metadata.snapshot_size_bytes)))
+}
+
 /// The size of the backup with which `bytes` begin. If that is unclear, all bytes count, and [`decode`] names the damage.
 pub(crate) fn size_at_start(bytes: &Bytes) -> usize {
-    let mut rest = bytes.clone();
-    let mut declared = || {
-        let [_name, _checksum, json] = [(); 3].map(|()| take_line(&mut rest));
-        let backups: Vec<Backup> = serde_json::from_slice(&json.ok()?).ok()?;
-        let mut snapshots = backups.iter().filter_map(|backup| backup.metadata.as_ref());
-        snapshots.try_fold(bytes.len() - rest.len(), |sum, metadata| sum.checked_add(metadata.snapshot_size_bytes))
-    };
-    declared().unwrap_or(usize::MAX).min(bytes.len())
+    declared_size(bytes).unwrap_or(usize::MAX).min(bytes.len())
 }
 
 pub(crate) fn take_line(bytes: &mut Bytes) -> Result<Bytes, BackupError> {
-    let size_bytes = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged("it is incomplete"))?;
+    let size_bytes = bytes.iter().position(|byte| *byte == b'\n').ok_or_else(|| damaged(TRUNCATED_HEADER))?;
     Ok(bytes.split_to(size_bytes + 1).slice(..size_bytes))
 }

@@ -77,7 +77,7 @@ fn recency((source, metadata): MetadataCopy<'_>) -> ((i32, i64), bool, usize) {
 ///
 /// A recovered log begins with a snapshot, and has none of its predecessor's eras. Its ID says up to which offset it replaces that
 /// predecessor, and only offsets are compared then.
-fn continues((later, later_era): (&Metadata, Era), (earlier, earlier_era): (&Metadata, Era)) -> bool {
+pub(crate) fn continues((later, later_era): (&Metadata, Era), (earlier, earlier_era): (&Metadata, Era)) -> bool {
     let end_of_era = if later_era == earlier_era { Some(later.end_offset) } else { later.lineage.end_of(earlier_era) };
     let is_successor = |id: &&MetadataLogId| earlier.log_id.as_ref().is_some_and(|former| id.is_successor_of(former));
     let recovery = later.log_id.as_ref().filter(is_successor).and_then(MetadataLogId::recovery);

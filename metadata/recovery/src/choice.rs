@@ -328,7 +328,7 @@ fn reference_copy<'a>(copies: &[MetadataCopy<'a>], brokers: &BTreeMap<BrokerId, 
 /// A log has no ID until an upgraded Kedge controller has given it one. If either ID is missing, the copy counts as the same log, unless it
 /// has no topics while the reference has some, which is how a formatted controller looks. A copy that is admitted wrongly still has to be
 /// ordered by its history.
-fn is_same_log(metadata: &Metadata, reference: &Metadata) -> bool {
+pub(crate) fn is_same_log(metadata: &Metadata, reference: &Metadata) -> bool {
     match (metadata.origin(), reference.origin()) {
         (Some(origin), Some(reference_origin)) => origin == reference_origin,
         _ => metadata.topics_count > 0 || reference.topics_count == 0,

@@ -4,6 +4,9 @@
 //!
 //! - [`backup`]: what one role of a node knows, and its format in files and responses. Begin here.
 //! - [`broker_copy`]: the file in which a broker keeps a backup up to date.
+//! - [`description`]: what a file holds, without any secret.
+//! - [`verification`]: whether a recovery could use a file, and how far it is behind a running cluster.
+//! - [`retention`]: which scheduled backups a new one replaces.
 //! - [`source`]: a backup, and where it comes from.
 //! - `branches`: which copies of the metadata continue which.
 //! - [`choice`]: whether a recovery may go ahead, and from which backup.
@@ -17,8 +20,11 @@ pub mod backup;
 mod branches;
 pub mod broker_copy;
 pub mod choice;
+pub mod description;
 pub mod rebuild;
+pub mod retention;
 pub mod secrets;
 pub mod source;
 #[cfg(test)]
 mod tests;
+pub mod verification;

@@ -43,6 +43,7 @@ pub use self::partitions::Findings;
 use super::{
     choice::{Choice, Refusal, Request},
     secrets,
+    source::{Place, Source},
 };
 
 /// Voters without a majority raise the epoch about once a second.
@@ -68,6 +69,39 @@ pub struct Rebuilt {
     pub source_of_secrets: Option<String>,
     /// The topics that have been given [`KEEP_ALL_RECORDS`].
     pub topics_without_retention: BTreeSet<String>,
+}
+
+/// What the brokers show of changes that the chosen metadata lacks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LaterChanges {
+    /// Every broker is running, and none has applied one.
+    None,
+    /// None that the copies show. A broker that is stopped or left out may have applied one in the last moments.
+    NoneKnown,
+    /// Not enough brokers have a copy of the metadata.
+    Unknown,
+    /// Partitions' logs are newer than the metadata.
+    InLogs,
+    /// The operator has rejected the metadata of a broker.
+    Rejected,
+}
+
+impl Rebuilt {
+    pub fn later_changes(&self, choice: &Choice<'_>, request: &Request) -> LaterChanges {
+        let has_answered = |source: &Source| source.place == Place::RunningNode && choice.stands_for_broker(source);
+        let answers = choice.copies.iter().filter(|(source, _)| has_answered(source)).count();
+        if !choice.rejected_brokers.is_empty() {
+            LaterChanges::Rejected
+        } else if self.findings.has_newer_logs() {
+            LaterChanges::InLogs
+        } else if !choice.is_confirmed {
+            LaterChanges::Unknown
+        } else if answers == choice.brokers.len() && request.without_brokers.is_empty() {
+            LaterChanges::None
+        } else {
+            LaterChanges::NoneKnown
+        }
+    }
 }
 
 /// `random` becomes part of the log's ID.

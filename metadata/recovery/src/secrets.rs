@@ -51,6 +51,14 @@ impl ConfigName {
     }
 }
 
+impl Withheld {
+    /// Another image without the configs that are withheld here.
+    pub(crate) fn remove_configs_from(&self, image: &Image) -> Image {
+        let deletions = self.configs.iter().filter(|it| it.value_in(image).is_some()).map(|it| it.record(None));
+        image.with_records(deletions).expect("any config of a known resource type can be deleted")
+    }
+}
+
 impl fmt::Display for Withheld {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let counts = [
@@ -92,11 +100,11 @@ pub fn withhold(image: &Image, is_secret: IsSecret, unchanged_since_offset: i64)
     if configs.is_empty() && credentials_count == 0 && tokens_count == 0 {
         return None;
     }
-    let deletions = configs.iter().map(|config| config.record(None));
-    let mut public = image.with_records(deletions).expect("any config of a known resource type can be deleted");
+    let withheld = Withheld { configs, credentials_count, tokens_count, unchanged_since_offset };
+    let mut public = withheld.remove_configs_from(image);
     public.security.scram.clear();
     public.security.delegation_tokens.clear();
-    Some((public, Withheld { configs, credentials_count, tokens_count, unchanged_since_offset }))
+    Some((public, withheld))
 }
 
 fn counts(image: &Image) -> (usize, usize) {

@@ -23,6 +23,11 @@ pub struct Source {
 }
 
 impl Source {
+    /// A file that stands for no broker.
+    pub fn of_file(name: String, backup: Backup) -> Source {
+        Source { label: name.clone(), name, place: Place::File, is_current: false, backup }
+    }
+
     pub(crate) fn metadata(&self) -> Option<&Metadata> {
         self.backup.metadata.as_ref()
     }

@@ -2,7 +2,9 @@
 
 mod broker_copy;
 mod history;
+mod retention;
 mod secrets;
+mod verification;
 
 use std::sync::Arc;
 
@@ -18,7 +20,7 @@ use kedge_raft::recovery::StoredMetadata;
 use super::{
     backup::{self, Backup, BrokerState, Metadata, Replica},
     choice::{Refusal, Request, choose},
-    rebuild::{Rebuilt, rebuild},
+    rebuild::{LaterChanges, Rebuilt, rebuild},
     source::{Place, Source},
 };
 
@@ -78,6 +80,7 @@ fn controller(image: &Image, leader_epoch: i32, end_offset: i64) -> Source {
         metadata,
         broker: None,
         has_leader: false,
+        kedge_version: None,
     };
     Source {
         name: "controller".to_owned(),
@@ -242,4 +245,24 @@ fn an_in_sync_replica_on_a_failed_disk_is_waited_for_and_a_leftover_log_is_not_e
     state(&mut sources[3]).replicas[0].topic_id = None;
     let rebuilt = recover(&sources, &[]).unwrap();
     assert_eq!((&orders(&rebuilt).isr, rebuilt.findings.offline_partitions.len()), (&vec![1], 1));
+}
+
+#[test]
+fn later_changes_count_as_lost_only_if_something_shows_them() {
+    let image = image(&[1, 2, 3]);
+    let later_changes = |sources: &[Source], without_brokers: &[BrokerId]| {
+        let request = request(without_brokers);
+        let choice = choose(sources, &request).unwrap();
+        rebuild(&choice, &request, Uuid::ONE).unwrap().later_changes(&choice, &request)
+    };
+    let mut running = brokers(&image);
+    for source in &mut running {
+        (source.place, state(source).is_running) = (Place::RunningNode, true);
+    }
+    assert_eq!(later_changes(&running, &[]), LaterChanges::None);
+    assert_eq!(later_changes(&running[..2], &[3]), LaterChanges::NoneKnown);
+    assert_eq!(later_changes(&brokers(&image), &[]), LaterChanges::NoneKnown);
+    assert_eq!(later_changes(&brokers(&image)[..2], &[3]), LaterChanges::Unknown);
+    running[2] = broker(&image, 3, (6, 10));
+    assert_eq!(later_changes(&running, &[]), LaterChanges::InLogs);
 }

@@ -4,6 +4,7 @@
 //! operator's own settings are environment variables in a ConfigMap named `kedge`. No manifest contains that ConfigMap, so applying the
 //! manifests again never overwrites it.
 
+mod backup;
 mod sets;
 
 use std::collections::BTreeMap;
@@ -22,7 +23,7 @@ use serde::Serialize;
 
 use sets::Role;
 
-/// All objects have it, and nothing else in the namespace.
+/// All objects of the cluster have it, and nothing else in the namespace.
 const APP: (&str, &str) = ("app.kubernetes.io/name", "kedge");
 const COMPONENT: &str = "app.kubernetes.io/component";
 
@@ -63,6 +64,9 @@ pub fn files() -> Vec<(&'static str, String)> {
     let kustomization = yaml(&BTreeMap::from([("resources", resources)]));
     let what = "Apply with kubectl apply -k DIRECTORY, or add the directory to your own kustomization.";
     files.push(("kustomization.yaml", documents(what, &[kustomization])));
+    // It is not among the resources, so that deleting the cluster's objects does not delete the volume with its backups.
+    let what = "An hourly backup of the metadata, and its volume. Add this file to your own kustomization.";
+    files.push(("backup.yaml", documents(what, &[yaml(&backup::claim()), yaml(&backup::cron_job())])));
     files
 }
 

@@ -18,7 +18,7 @@ use k8s_openapi::{
 
 use crate::{labels, metadata, selector};
 
-const IMAGE: &str = concat!("kedge:", env!("CARGO_PKG_VERSION"));
+pub(crate) const IMAGE: &str = concat!("kedge:", env!("CARGO_PKG_VERSION"));
 const CONTROLLERS: i32 = 3;
 const BROKERS: i32 = 3;
 /// Above every id that a broker has, also above those that Kafka generates, from 1001 on.
@@ -95,7 +95,7 @@ pub(crate) fn set(role: Role) -> StatefulSet {
     StatefulSet { metadata: metadata(role.set(), Some(role)), spec: Some(spec), status: None }
 }
 
-fn claim(storage: &str) -> PersistentVolumeClaim {
+pub(crate) fn claim(storage: &str) -> PersistentVolumeClaim {
     let requests = BTreeMap::from([("storage".to_owned(), Quantity(storage.to_owned()))]);
     let spec = PersistentVolumeClaimSpec {
         access_modes: Some(vec!["ReadWriteOnce".to_owned()]),
@@ -122,18 +122,44 @@ fn pod(role: Role) -> PodSpec {
         automount_service_account_token: Some(false),
         // A stop hands every leadership over and closes every log. Cut short, the next start recovers them.
         termination_grace_period_seconds: Some(180),
-        security_context: Some(PodSecurityContext {
-            run_as_non_root: Some(true),
-            run_as_user: Some(1001),
-            run_as_group: Some(0),
-            fs_group: Some(0),
-            // Otherwise every file of the volume is looked at before each start.
-            fs_group_change_policy: Some("OnRootMismatch".to_owned()),
-            seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".to_owned(), localhost_profile: None }),
-            ..Default::default()
-        }),
+        security_context: Some(pod_security()),
         ..Default::default()
     }
+}
+
+pub(crate) fn pod_security() -> PodSecurityContext {
+    PodSecurityContext {
+        run_as_non_root: Some(true),
+        run_as_user: Some(1001),
+        run_as_group: Some(0),
+        fs_group: Some(0),
+        // Otherwise every file of the volume is looked at before each start.
+        fs_group_change_policy: Some("OnRootMismatch".to_owned()),
+        seccomp_profile: Some(SeccompProfile { type_: "RuntimeDefault".to_owned(), localhost_profile: None }),
+        ..Default::default()
+    }
+}
+
+pub(crate) fn container_security() -> SecurityContext {
+    SecurityContext {
+        allow_privilege_escalation: Some(false),
+        capabilities: Some(Capabilities { drop: Some(vec!["ALL".to_owned()]), add: None }),
+        read_only_root_filesystem: Some(true),
+        ..Default::default()
+    }
+}
+
+pub(crate) fn requests(cpu: &str, memory: &str) -> ResourceRequirements {
+    let requests =
+        [("cpu", cpu), ("memory", memory)].map(|(name, amount)| (name.to_owned(), Quantity(amount.to_owned())));
+    ResourceRequirements { requests: Some(requests.into()), ..Default::default() }
+}
+
+/// The ID and the address of each controller.
+pub(crate) fn voters() -> impl Iterator<Item = (i32, String)> {
+    let role = Role::Controller;
+    let address = move |ordinal| format!("{}-{ordinal}.{}:{}", role.set(), role.service(), role.port());
+    (0..CONTROLLERS).map(move |ordinal| (CONTROLLER_ID_OFFSET + ordinal, address(ordinal)))
 }
 
 /// Two voters on one machine are one failure. Brokers may have to share one.
@@ -165,8 +191,6 @@ fn container(role: Role) -> Container {
         Role::Broker => ("1", "2Gi"),
         Role::Controller => ("250m", "512Mi"),
     };
-    let requests =
-        [("cpu", cpu), ("memory", memory)].map(|(name, amount)| (name.to_owned(), Quantity(amount.to_owned())));
     Container {
         name: "kedge".to_owned(),
         image: Some(IMAGE.to_owned()),
@@ -188,13 +212,8 @@ fn container(role: Role) -> Container {
             ..Default::default()
         }),
         // No limit: the page cache is a part of a broker's speed.
-        resources: Some(ResourceRequirements { requests: Some(requests.into()), ..Default::default() }),
-        security_context: Some(SecurityContext {
-            allow_privilege_escalation: Some(false),
-            capabilities: Some(Capabilities { drop: Some(vec!["ALL".to_owned()]), add: None }),
-            read_only_root_filesystem: Some(true),
-            ..Default::default()
-        }),
+        resources: Some(requests(cpu, memory)),
+        security_context: Some(container_security()),
         volume_mounts: Some(vec![VolumeMount {
             name: DATA.to_owned(),
             mount_path: MOUNT.to_owned(),
@@ -216,12 +235,8 @@ fn environment(role: Role) -> Vec<EnvVar> {
             ..Default::default()
         }),
     };
-    let (controllers, port) = (Role::Controller, Role::Controller.port());
-    let voter = |ordinal| {
-        let id = CONTROLLER_ID_OFFSET + ordinal;
-        format!("{id}@{}-{ordinal}.{}:{port}", controllers.set(), controllers.service())
-    };
-    let voters: Vec<String> = (0..CONTROLLERS).map(voter).collect();
+    let port = Role::Controller.port();
+    let voters: Vec<String> = voters().map(|(id, address)| format!("{id}@{address}")).collect();
     let mut variables = vec![
         from_pod("KEDGE_POD_NAME", "metadata.name"),
         is("KAFKA_PROCESS_ROLES", role.name()),

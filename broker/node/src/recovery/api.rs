@@ -83,7 +83,8 @@ pub(crate) fn serve_on_controller(apis: &mut ApiTable, raft: RaftNode, cluster_i
             let committed = raft.metadata_log().committed();
             let has_metadata = committed.image.features.metadata_version.is_some();
             let metadata = has_metadata.then(|| may_block(|| Metadata::new(&committed))).transpose()?;
-            Ok(Backup { cluster_id, node_id: raft.node_id(), created_ms, metadata, broker: None, has_leader })
+            let node_id = raft.node_id();
+            Ok(Backup { cluster_id, node_id, created_ms, metadata, broker: None, has_leader, kedge_version: None })
         }
     });
 }
@@ -214,6 +215,7 @@ mod tests {
             metadata: None,
             broker: None,
             has_leader: true,
+            kedge_version: None,
         };
         let answered = [b"\x00", &backup::encode(std::slice::from_ref(&backup))[..]].concat();
         let refusal = CodecError { what: "image", problem: "too large".to_owned() };

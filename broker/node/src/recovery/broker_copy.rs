@@ -131,6 +131,7 @@ fn backup_of(broker: &Broker, authority: Authority, stored: &StoredMetadata) -> 
         metadata: has_metadata.then(|| Metadata::new(stored)).transpose()?,
         broker: None,
         has_leader: false,
+        kedge_version: None,
     })
 }
 

@@ -41,6 +41,17 @@ pub(super) const METADATA_QUORUM: &str = r"Examples:
   # On a stopped controller, preview the recovery of a quorum that has lost its majority
   kedge metadata-quorum --bootstrap-server localhost:9092 recover --config controller.properties";
 
+pub(super) const BACKUP: &str = r"Examples:
+  # Take a backup
+  kedge metadata-quorum --bootstrap-controller localhost:9093 backup --out metadata.backup
+  # Verify it, and show how far it is behind the cluster
+  kedge metadata-quorum --bootstrap-controller localhost:9093 backup --verify metadata.backup
+  # From a timer: add a backup to a directory, and keep the last 48
+  kedge metadata-quorum --bootstrap-controller localhost:9093 backup --out-dir /var/lib/kedge-backup
+
+With --describe and --verify, the exit code is 0 if the file has passed, 2 if there is a warning, 3 if the file cannot be used or belongs
+to another cluster, and 4 if the cluster could not be asked. An invalid command line gives 1.";
+
 pub(super) const TOPICS: &str = r"Examples:
   # Create a topic
   kedge topics --bootstrap-server localhost:9092 --create --topic orders --partitions 6 --replication-factor 3

@@ -208,7 +208,11 @@ pub fn main() -> ExitCode {
         Command::Server(args) => server_args::run(args),
         Command::Storage(command) => tool(|out| storage::run(&command, out)),
         Command::DumpLog(args) => tool(|out| dump_log::run(&args, out)),
-        Command::MetadataQuorum(args) => tool(|out| metadata_quorum::run(&args, out)),
+        Command::MetadataQuorum(args) => {
+            let mut own_code = ExitCode::SUCCESS;
+            let code = tool(|out| metadata_quorum::run(&args, out).map(|exit| own_code = exit.code().into()));
+            if code == ExitCode::SUCCESS { own_code } else { code }
+        }
         Command::Topics(args) => tool(|out| topics::run(&args, out)),
         Command::Configs(args) => tool(|out| configs::run(&args, out)),
         Command::Acls(args) => tool(|out| acls::run(&args, out)),

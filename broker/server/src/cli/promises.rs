@@ -51,7 +51,8 @@ fn every_promise_is_kept() {
     found.extend(
         metrics.flat_map(|family| family.suffixes().iter().map(|suffix| format!("metric {}{suffix}", family.name))),
     );
-    list::hold(&["flag", "key", "code", "route", "metric"], &found);
+    found.extend(list::fields("backup-field report", &super::metadata_quorum::json_example()));
+    list::hold(&["flag", "key", "code", "route", "metric", "backup-field"], &found);
 }
 
 /// Every command with its flags, and what a flag may say if that is a choice.

@@ -1,5 +1,6 @@
 //! The process as its environment sees it: signals, log file, exit codes.
 
+mod backups;
 mod cluster;
 mod console_tools;
 mod directory_ids;

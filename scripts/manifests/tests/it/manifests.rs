@@ -2,8 +2,13 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use k8s_openapi::api::{apps::v1::StatefulSet, core::v1::Service, policy::v1::PodDisruptionBudget};
-use serde::de::DeserializeOwned;
+use k8s_openapi::api::{
+    apps::v1::StatefulSet,
+    batch::v1::CronJob,
+    core::v1::{PersistentVolumeClaim, Service},
+    policy::v1::PodDisruptionBudget,
+};
+use serde::{Deserialize as _, de::DeserializeOwned};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../dist/kubernetes");
 /// Hands leaderships over for up to 15 s and closes the logs after that; systemd's unit gives it as much.
@@ -93,4 +98,25 @@ fn the_voters_are_the_controllers() {
     for set in [&controllers, &brokers] {
         assert_eq!(variables(set)["KAFKA_CONTROLLER_QUORUM_VOTERS"], expected.join(","));
     }
+}
+
+#[test]
+fn the_backup_asks_every_voter_and_is_outside_the_disruption_budget() {
+    let text = std::fs::read_to_string(Path::new(FOLDER).join("backup.yaml")).unwrap();
+    let mut documents = serde_yaml_ng::Deserializer::from_str(&text);
+    let claim = PersistentVolumeClaim::deserialize(documents.next().unwrap()).unwrap();
+    let cron_job = CronJob::deserialize(documents.next().unwrap()).unwrap();
+    let template = cron_job.spec.unwrap().job_template.spec.unwrap().template;
+    let (labels, pod) = (template.metadata.unwrap().labels.unwrap(), template.spec.unwrap());
+    let budget = objects::<PodDisruptionBudget>("disruption-budget.yaml").remove(0).spec.unwrap();
+    assert!(budget.selector.unwrap().match_labels.unwrap().iter().any(|(key, value)| labels.get(key) != Some(value)));
+
+    let container = &pod.containers[0];
+    let value_of = |flag: &str| container.args.iter().flatten().skip_while(|word| *word != flag).nth(1).unwrap();
+    let voters = &variables(&objects::<StatefulSet>("controllers.yaml")[0])["KAFKA_CONTROLLER_QUORUM_VOTERS"];
+    let addresses = Vec::from_iter(voters.split(',').map(|voter| voter.split_once('@').unwrap().1));
+    assert_eq!(*value_of("--bootstrap-controller"), addresses.join(","));
+    let (mount, volume) = (&container.volume_mounts.as_ref().unwrap()[0], &pod.volumes.as_ref().unwrap()[0]);
+    assert_eq!((value_of("--out-dir"), &mount.name), (&mount.mount_path, &volume.name));
+    assert_eq!(Some(&volume.persistent_volume_claim.as_ref().unwrap().claim_name), claim.metadata.name.as_ref());
 }

@@ -1,40 +1,93 @@
-//! `kedge metadata-quorum backup`.
+//! `kedge metadata-quorum backup`: takes a backup. `check` describes and verifies a file, and `schedule` keeps a directory of them.
+
+pub(super) mod check;
+mod schedule;
+mod screen;
 
 use std::{
-    fs,
-    io::{ErrorKind, Write},
+    io::Write,
+    num::NonZeroUsize,
     path::{Path, PathBuf},
 };
 
-use clap::Args;
-use kedge_config::create_private_file;
+use clap::{ArgGroup, Args};
 use kedge_node::recovery::api;
-use kedge_recovery::backup::{self, Backup, Metadata};
+use kedge_recovery::backup::{Backup, Metadata};
+use kedge_report::exit_code::Exit;
 use kedge_tools::{ToolError, block_on, in_file, metadata_quorum::QuorumConnection};
 
 use super::{
+    backup_file,
     local_node::{LocalNode, NodeArgs},
     preview,
 };
 
+/// The flags with which a backup is read from a node's directories.
+const OF_NODE: [&str; 3] = ["config", "from_environment", "overrides"];
+
 #[derive(Debug, Args)]
+#[command(group(ArgGroup::new("action").required(true)))]
 pub(super) struct BackupArgs {
     /// The file to create. Only its owner can read it.
-    #[arg(long, value_name = "FILE")]
-    out: PathBuf,
+    #[arg(long, value_name = "FILE", group = "action")]
+    out: Option<PathBuf>,
+    /// For scheduled backups of a running quorum: creates a file with a dated name in this directory, verifies it, and then deletes the
+    /// backups that exceed --keep.
+    #[arg(long, value_name = "DIR", group = "action", conflicts_with_all = OF_NODE)]
+    out_dir: Option<PathBuf>,
+    /// The number of backups that --out-dir keeps. It deletes only its own files, and only if the new one has all their records.
+    #[arg(long, value_name = "COUNT", default_value = "48", conflicts_with_all = ["out", "describe", "verify"])]
+    keep: NonZeroUsize,
+    /// Shows the cluster, time, offset, versions and counts of a backup, and no secret.
+    #[arg(long, value_name = "FILE", group = "action", conflicts_with_all = OF_NODE)]
+    describe: Option<PathBuf>,
+    /// Checks that recover could use a backup. With a bootstrap address, also checks that it belongs to that cluster, and shows how far it
+    /// is behind.
+    #[arg(long, value_name = "FILE", group = "action", conflicts_with_all = OF_NODE)]
+    verify: Option<PathBuf>,
+    /// With --verify, the ID of the cluster that the backup has to belong to.
+    #[arg(long, value_name = "ID", allow_hyphen_values = true, conflicts_with_all = ["out", "out_dir", "describe"])]
+    cluster: Option<String>,
+    /// With --describe or --verify, prints one JSON document.
+    #[arg(long, conflicts_with_all = ["out", "out_dir"])]
+    json: bool,
     #[command(flatten)]
     node: NodeArgs,
 }
 
-pub(super) fn run(connection: &QuorumConnection, args: &BackupArgs, out: &mut impl Write) -> Result<(), ToolError> {
-    let has_addresses = !connection.bootstrap_server.is_empty() || !connection.bootstrap_controller.is_empty();
-    let backups = match (has_addresses, args.node.is_given()) {
-        (true, false) => vec![of_quorum(connection)?],
-        (false, true) => of_directories(&args.node, out)?,
+pub(super) fn run(connection: &QuorumConnection, args: &BackupArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
+    match args {
+        BackupArgs { describe: Some(path), .. } => return check::describe(path, args.json, out),
+        BackupArgs { verify: Some(path), .. } => {
+            return check::verify(connection, path, args.cluster.as_deref(), args.json, out);
+        }
+        BackupArgs { out_dir: Some(_), .. } if !has_addresses(connection) => {
+            return Err(ToolError::new("--out-dir needs --bootstrap-controller, before the word backup."));
+        }
+        BackupArgs { out_dir: Some(dir), .. } => schedule::run(dir, args.keep, || of_quorum(connection), out)?,
+        BackupArgs { out: Some(path), .. } => take(connection, &args.node, path, out)?,
+        _ => unreachable!("clap requires an action"),
+    }
+    Ok(Exit::Success)
+}
+
+fn has_addresses(connection: &QuorumConnection) -> bool {
+    !connection.bootstrap_server.is_empty() || !connection.bootstrap_controller.is_empty()
+}
+
+fn take(connection: &QuorumConnection, node: &NodeArgs, path: &Path, out: &mut impl Write) -> Result<(), ToolError> {
+    let not_taken = |reason: ToolError| {
+        ToolError(format!(
+            "{reason}\nNo backup was taken. To read the directories of a node, pass --config on its host."
+        ))
+    };
+    let backups = match (has_addresses(connection), node.is_given()) {
+        (true, false) => vec![of_quorum(connection).map_err(not_taken)?],
+        (false, true) => of_directories(node, out)?,
         _ => return Err(ToolError::new("Pass one of --bootstrap-controller, --bootstrap-server and --config.")),
     };
-    create(&args.out, &backup::encode(&backups))?;
-    writeln!(out, "Wrote {}, a backup of cluster {}:", args.out.display(), backups[0].cluster_id)?;
+    backup_file::create(path, &backups)?;
+    writeln!(out, "Wrote {}, a backup of cluster {}:", path.display(), backups[0].cluster_id)?;
     for backup in &backups {
         let role = if backup.broker.is_some() { "broker" } else { "node" };
         writeln!(out, "  {role} {}: {}", backup.node_id, preview::summary(backup))?;
@@ -62,18 +115,13 @@ fn of_quorum(connection: &QuorumConnection) -> Result<Backup, ToolError> {
     }
     backups.sort_by_key(|backup| backup.metadata.as_ref().map(Metadata::position));
     let Some(newest) = backups.pop() else {
-        return Err(ToolError(format!(
-            "No backup was taken.{problems}\nTo read the directories of a node, pass --config on its host."
-        )));
+        return Err(ToolError(format!("No node has sent the metadata.{problems}")));
     };
     let origin = newest.metadata.as_ref().and_then(Metadata::origin);
     if let Some(other) =
         backups.iter().find(|other| other.metadata.as_ref().is_some_and(|it| !it.may_have_origin(origin)))
     {
-        return Err(ToolError(format!(
-            "No backup was taken, because nodes {} and {} follow different quorums.",
-            other.node_id, newest.node_id
-        )));
+        return Err(ToolError(format!("Nodes {} and {} follow different quorums.", other.node_id, newest.node_id)));
     }
     // A broker's logs go on changing, so the file must not stand for that broker in a recovery.
     Ok(Backup { broker: None, ..newest })
@@ -94,13 +142,4 @@ fn of_directories(args: &NodeArgs, out: &mut impl Write) -> Result<Vec<Backup>, 
         return Err(in_file(&node.config.metadata_log_dir)("there is no metadata"));
     }
     Ok(backups)
-}
-
-fn create(path: &Path, content: &[u8]) -> Result<(), ToolError> {
-    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    match create_private_file(path, content) {
-        Ok(()) => fs::File::open(dir).and_then(|dir| dir.sync_all()).map_err(in_file(dir)),
-        Err(error) if error.kind() == ErrorKind::AlreadyExists => Err(in_file(path)("it exists; choose another name")),
-        Err(error) => Err(in_file(path)(error)),
-    }
 }

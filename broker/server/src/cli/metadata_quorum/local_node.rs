@@ -108,7 +108,8 @@ impl LocalNode {
         let found = Vec::from_iter(found.filter_map(|(dir, properties)| Some((dir, properties?))));
         let identity = found.iter().find_map(|(_, properties)| properties.cluster_id.clone().zip(properties.node_id));
         let Some((cluster_id, stored_node_id)) = identity else {
-            let problem = "there is no readable meta.properties. If the disk is new, run kedge storage format first";
+            let problem = "there is no readable meta.properties. If the disk is new, first run: kedge storage format \
+                           --cluster-id ID --config FILE --no-initial-controllers";
             return Err(in_file(&config.metadata_log_dir)(problem));
         };
         if config.node_id == KafkaConfig::NO_NODE_ID {
@@ -187,6 +188,7 @@ impl LocalNode {
             metadata,
             broker,
             has_leader: false,
+            kedge_version: None,
         }
     }
 

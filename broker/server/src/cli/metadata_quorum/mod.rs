@@ -1,6 +1,7 @@
 //! `kedge metadata-quorum`: the commands of Kafka's tool, and those of `docs/recovery.md`.
 
 mod backup;
+mod backup_file;
 mod leave;
 mod local_node;
 mod preview;
@@ -10,10 +11,14 @@ mod reset;
 use std::io::Write;
 
 use clap::{Args, Subcommand};
+use kedge_report::exit_code::Exit;
 use kedge_tools::{
     ToolError,
     metadata_quorum::{self, QuorumCommand, QuorumConnection},
 };
+
+#[cfg(test)]
+pub(super) use self::backup::check::tests::json_example;
 
 /// Arguments of `kedge metadata-quorum`.
 #[derive(Debug, Args)]
@@ -28,8 +33,9 @@ pub(super) struct MetadataQuorumArgs {
 enum Command {
     #[command(flatten)]
     OfKafka(QuorumCommand),
-    /// Writes the cluster's metadata to a file, from a running quorum or from the directories of one node. With `--bootstrap-server`, the file
-    /// lacks the secrets.
+    /// Writes the cluster's metadata to a file, from a running quorum or from the directories of one node, or describes or verifies such a
+    /// file. With `--bootstrap-server`, the file lacks the secrets.
+    #[command(after_help = super::examples::BACKUP)]
     Backup(backup::BackupArgs),
     /// Rebuilds a quorum that has lost its majority. Run it on the host of one stopped controller.
     Recover(recover::RecoverArgs),
@@ -39,13 +45,15 @@ enum Command {
     Leave(leave::LeaveArgs),
 }
 
-pub(super) fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<(), ToolError> {
+/// Only the checks of a backup have exit codes beyond those of Kafka's tool.
+pub(super) fn run(args: &MetadataQuorumArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let connection = &args.connection;
     match &args.command {
-        Command::OfKafka(command) => metadata_quorum::run(connection, command, out),
-        Command::Backup(args) => backup::run(connection, args, out),
-        Command::Recover(args) => recover::run(connection, args, out),
-        Command::ResetController(args) => reset::run(connection, args, out),
-        Command::Leave(args) => leave::run(args, out),
+        Command::OfKafka(command) => metadata_quorum::run(connection, command, out)?,
+        Command::Backup(args) => return backup::run(connection, args, out),
+        Command::Recover(args) => recover::run(connection, args, out)?,
+        Command::ResetController(args) => reset::run(connection, args, out)?,
+        Command::Leave(args) => leave::run(args, out)?,
     }
+    Ok(Exit::Success)
 }

@@ -7,7 +7,7 @@ use kedge_migration::plural::counted;
 use kedge_recovery::{
     backup::Backup,
     choice::{Choice, Request},
-    rebuild::{KEEP_ALL_RECORDS, Rebuilt},
+    rebuild::{KEEP_ALL_RECORDS, LaterChanges, Rebuilt},
     source::Source,
 };
 use kedge_report::view::quoted;
@@ -45,15 +45,23 @@ pub(super) fn print_plan(
     if !choice.is_authoritative() {
         return writeln!(out, "ZooKeeper has the cluster's metadata, so only the state of the migration is recovered.");
     }
-    writeln!(out, "Any later changes to topics, configs, ACLs, users and quotas are lost.")?;
-    if !choice.rejected_brokers.is_empty() {
-        let title = "Brokers that may have applied other changes. Their topics are kept, even those that were deleted";
-        print_list(title, &choice.rejected_brokers, out)?;
-    } else if findings.has_newer_logs() {
-        writeln!(out, "The brokers' logs show that there were later changes.")?;
-    } else if !choice.is_confirmed {
-        writeln!(out, "Not all brokers have a copy of the metadata, so it is unknown whether there were any.")?;
-    }
+    let later_changes = match rebuilt.later_changes(choice, request) {
+        LaterChanges::None => "All brokers are running, and this metadata has every change that they have applied.",
+        LaterChanges::NoneKnown => {
+            "The brokers' copies show no later change. A broker that is stopped or left out may have applied one that they lack."
+        }
+        LaterChanges::Unknown => {
+            "Not all brokers have a copy of the metadata, so it is unknown whether there were later changes to topics, configs, \
+             ACLs, users and quotas. Any such changes are lost."
+        }
+        LaterChanges::InLogs => {
+            "The brokers' logs show that there were later changes. Those to configs, ACLs, users and quotas are lost."
+        }
+        LaterChanges::Rejected => "Any other changes to topics, configs, ACLs, users and quotas are lost.",
+    };
+    writeln!(out, "{later_changes}")?;
+    let title = "Brokers that may have applied other changes. Their topics are kept, even those that were deleted";
+    print_list(title, &choice.rejected_brokers, out)?;
     print_list("Brokers that are left out. Records that only they have are lost", &request.without_brokers, out)?;
     print_list("Topics that are created from the brokers' logs, without their configs", &findings.created_topics, out)?;
     print_list(

@@ -2,8 +2,7 @@
 
 use std::{
     collections::BTreeSet,
-    fs::File,
-    io::{Read as _, Write},
+    io::Write,
     path::{Path, PathBuf},
 };
 
@@ -27,10 +26,11 @@ use kedge_recovery::{
     rebuild::rebuild,
     source::{Place, Source},
 };
-use kedge_report::format::date_and_time;
+use kedge_report::{format::date_and_time, view::quoted};
 use kedge_tools::{ToolError, block_on, in_file, metadata_quorum::QuorumConnection};
 
 use super::{
+    backup_file,
     local_node::{ChosenConnectors, Confirmation, Connectors, LocalNode, NodeArgs},
     preview,
 };
@@ -83,7 +83,7 @@ pub(super) fn run(connection: &QuorumConnection, args: &RecoverArgs, out: &mut i
         search.add_node(Place::ThisNode, "on this host", backup)?;
     }
     for path in &args.from {
-        search.add_file(path, read_file(path).map_err(refused)?)?;
+        search.add_file(path, backup_file::read(path).map_err(in_file(path)).map_err(refused)?)?;
     }
     let chosen = ChosenConnectors::read(connection)?;
     block_on(async {
@@ -129,23 +129,18 @@ fn print_next_steps(
             out,
             "Start those with empty disks with: --override controller.quorum.bootstrap.servers={address}"
         )?,
-        None => writeln!(out, "Format those with empty disks, and start them.")?,
+        None => writeln!(
+            out,
+            "Format those with empty disks, and start them:\n  \
+             kedge storage format --cluster-id {} --config FILE --no-initial-controllers",
+            quoted(&node.cluster_id)
+        )?,
     }
     let last_step = match is_dynamic {
         true => "This controller is the only voter, so add them with add-controller.",
         false => "A leader is elected when a majority of the voters is running.",
     };
     Ok(writeln!(out, "{last_step}")?)
-}
-
-fn read_file(path: &Path) -> Result<Vec<Backup>, ToolError> {
-    const START_SIZE_BYTES: u64 = 100;
-    let file = File::open(path).map_err(in_file(path))?;
-    let mut bytes = Vec::new();
-    (&file).take(START_SIZE_BYTES).read_to_end(&mut bytes).map_err(in_file(path))?;
-    backup::check_start(&bytes).map_err(in_file(path))?;
-    (&file).read_to_end(&mut bytes).map_err(in_file(path))?;
-    backup::decode(bytes.into()).map_err(in_file(path))
 }
 
 /// None for a static quorum. The directory IDs of the other voters may have changed, so a dynamic one begins with this controller alone.

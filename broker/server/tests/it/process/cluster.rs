@@ -15,6 +15,7 @@ pub(super) const BROKER: usize = 4;
 // The endings of the commands in `docs/recovery.md`.
 pub(super) const BACKUP: &str = "--out metadata.backup";
 pub(super) const BACKUP_OF_NODE: &str = "--out node.backup";
+pub(super) const FORMAT: &str = "--no-initial-controllers";
 pub(super) const PREVIEW: &str = "recover --config $CONFIG";
 pub(super) const PREVIEW_FROM_FILES: &str = "--from node.backup";
 pub(super) const PREVIEW_OF_SOURCE: &str = "--source node.backup";

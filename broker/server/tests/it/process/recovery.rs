@@ -6,7 +6,7 @@ use rustix::process::Signal;
 
 use super::{
     cluster::{
-        BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, PREVIEW, PREVIEW_FROM_FILES, PREVIEW_OF_SOURCE,
+        BACKUP, BACKUP_OF_NODE, BROKER, Cluster, DESCRIBE, FORMAT, PREVIEW, PREVIEW_FROM_FILES, PREVIEW_OF_SOURCE,
         RECOVER_FROM_FILES, RESET,
     },
     copy_dir, create_topic, kedge, produce, text, wait_for_metadata, wait_for_text,
@@ -149,7 +149,7 @@ fn a_dynamic_quorum_is_recovered_only_once() {
     let mut cluster = Cluster::start(true);
     cluster.kill(&[2]);
     cluster.wipe(&[1, 3]);
-    cluster.format(1);
+    cluster.documented(1, FORMAT);
     cluster.recover(1);
     cluster.recover(2);
     cluster.recover(2);

@@ -142,16 +142,18 @@ impl Installation {
         }
     }
 
-    /// What systemd-analyze says of both units, without the remark on the tutorial's file mode; nothing without that tool.
+    /// What systemd-analyze says of the tutorial's unit and of ours, without the remark on the tutorial's file mode; nothing without that tool.
     pub(crate) fn verify_units(&self) -> Option<String> {
         let home = self.root.display().to_string();
         let tutorial = TUTORIAL_UNIT.replace(TUTORIAL_HOME, &home);
-        let ours = std::fs::read_to_string(self.path("systemd/kedge.service")).unwrap();
-        // Installed, they are in /usr/bin and there is a user kafka.
-        let ours =
-            ours.replace("/usr/bin/kedge", &format!("{home}/bin/kedge")).replace("User=kafka\nGroup=kafka\n", "");
+        let ours = ["kedge.service", "kedge-backup.service", "kedge-backup.timer"].map(|name| {
+            let text = std::fs::read_to_string(self.path(&format!("systemd/{name}"))).unwrap();
+            // Installed, they are in /usr/bin and there is a user kafka.
+            let text = text.replace("/usr/bin/kedge", &format!("{home}/bin/kedge"));
+            (name, text.replace("User=kafka\nGroup=kafka\n", ""))
+        });
         let mut said = String::new();
-        for (name, text) in [("kafka.service", tutorial), ("kedge.service", ours)] {
+        for (name, text) in [("kafka.service", tutorial)].into_iter().chain(ours) {
             let file = self.root.join(name);
             std::fs::write(&file, text).unwrap();
             let verified = Command::new("systemd-analyze").arg("verify").arg("--man=no").arg(&file).output().ok()?;

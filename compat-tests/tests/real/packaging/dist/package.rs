@@ -11,12 +11,14 @@ use kedge_real_parts::{KedgeProcess, TestSite, skipped};
 use crate::packaging::stdout_of;
 
 /// Files that an operator looks for, as `dpkg-deb -c` shows them.
-const FILES: [&str; 11] = [
+const FILES: [&str; 13] = [
     "./usr/bin/kedge",
     "./usr/lib/kedge/bin/kafka-topics.sh",
     "./usr/lib/kedge/bin/apache-tool.sh",
     "./usr/lib/kedge/bin/zookeeper-shell.sh",
     "./usr/lib/systemd/system/kedge.service",
+    "./usr/lib/systemd/system/kedge-backup.service",
+    "./usr/lib/systemd/system/kedge-backup.timer",
     "./etc/kedge/server.properties",
     "./usr/share/kedge/config/kraft/server.properties",
     "./usr/share/man/man1/kedge-server.1.gz",

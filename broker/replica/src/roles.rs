@@ -150,7 +150,9 @@ impl ReplicaManager {
         let is_first = !self.has_image.swap(true, Ordering::AcqRel);
         if is_first {
             self.set_strays_aside(new);
-            self.context.scrubber.strays_set_aside.notify_one();
+            if !self.logs.stray_partitions().is_empty() {
+                self.context.scrubber.strays_set_aside.notify_one();
+            }
         }
         // The partition epochs of ZooKeeper and of the quorum cannot be compared, so after a switch the new source's
         // count for every partition, even if they are lower.

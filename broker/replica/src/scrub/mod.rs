@@ -50,6 +50,7 @@ mod strays;
 
 use std::sync::Arc;
 
+use futures_util::{FutureExt as _, future::join};
 use kedge_log::{LogError, TopicPartition};
 use tokio::task::JoinHandle;
 
@@ -63,8 +64,7 @@ pub(crate) fn start(manager: &Arc<ReplicaManager>) -> Vec<JoinHandle<()>> {
         tokio::spawn(passes::run_requested(weak(), context())),
         tokio::spawn(passes::run_suspected(weak(), context())),
         tokio::spawn(repair::run(weak(), context())),
-        tokio::spawn(removed::run(weak(), context())),
-        tokio::spawn(strays::run(weak(), context())),
+        tokio::spawn(join(removed::run(weak(), context()), strays::run(weak(), context())).map(drop)),
     ];
     tasks.extend(manager.config.scrub.interval.map(|interval| tokio::spawn(passes::run_background(weak(), interval))));
     tasks

@@ -3,7 +3,7 @@
 //!
 //! Start with [`builder`], which starts a cluster, and [`Kedge`], one node. [`migration`] has the operator's commands for a migration, and
 //! [`crash_points`] lets a node die during one. [`hooked`] lets `kedge migrate run` manage the nodes. A test acts on a cluster with
-//! [`tools`], [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
+//! [`tools`], [`status`], [`topics`] and [`requests`], and polls with [`wait_for`]. The processes themselves are started by `kedge_real_parts`.
 //!
 //! - [`load`] runs clients, and [`reports`] parses their output. The [`oracle`] checks that every acknowledged record was read once, in
 //!   order, at its offset.
@@ -52,6 +52,7 @@ pub mod requests;
 pub mod restart_watch;
 pub mod secured;
 pub mod shares;
+pub mod status;
 pub mod streams;
 pub mod stretch;
 pub mod tools;

@@ -167,31 +167,30 @@ impl<'a> Cluster<'a> {
 
     /// The listeners that can list the partitions, with the most recent metadata first.
     pub fn partition_sources(&self) -> Vec<Answered<'a>> {
-        let leader_id = self.description().map(|it| it.leader_id);
-        let rank = |(role, _, node): &Answered<'_>| {
+        let rank = |(role, address, node): &Answered<'_>| {
+            let is_there = |it: &RegisteredBroker| it.listeners.iter().any(|it| it.address == *address);
+            let id = node.id.or_else(|| node.report.brokers.iter().find(|(_, it)| is_there(it)).map(|(id, _)| *id));
             let is_faulty = node.report.broker.as_ref().is_some_and(|it| it.metadata_fault.is_some());
             let is_current = (node.mode == Some(Mode::KRaft)) == self.is_quorum_in_control && !is_faulty;
-            let is_active = match role {
-                Role::Controller => node.id == leader_id && leader_id.is_some(),
-                Role::Broker => !self.is_quorum_in_control && self.is_zookeeper_controller(node),
+            let active_id = match role {
+                Role::Controller => self.description().map(|it| it.leader_id),
+                Role::Broker => self.zookeeper_controller.filter(|_| !self.is_quorum_in_control),
+            };
+            let is_active = id.is_some() && id == active_id;
+            let is_cut_off = match self.description().filter(|_| node.mode == Some(Mode::KRaft)) {
+                Some(description) => !id.is_some_and(|id| description.is_in_contact(id)),
+                None => node.report.broker.as_ref().is_some_and(|it| it.is_zookeeper_connected == Some(false)),
             };
             // A broker that is starting has no metadata yet.
             let has_metadata = !node.report.brokers.is_empty();
             let is_good = is_active || (*role == Role::Broker && is_current);
-            Reverse((has_metadata, is_good, node.has_report(), is_active, node.metadata_offset))
+            Reverse((has_metadata, is_good, !is_cut_off, node.has_report(), is_active, node.metadata_offset))
         };
         let can_list =
             |(role, _, node): &Answered<'_>| *role == Role::Broker || (node.has_report() && self.is_quorum_in_control);
         let mut sources = Vec::from_iter(self.answered.iter().copied().filter(can_list));
         sources.sort_by_cached_key(rank);
         sources
-    }
-
-    fn is_zookeeper_controller(&self, node: &NodeFacts) -> bool {
-        let Some(id) = self.zookeeper_controller else { return false };
-        let listeners = node.report.brokers.get(&id).into_iter().flat_map(|it| &it.listeners);
-        let mut there = listeners.filter_map(|it| self.facts.brokers.get(&it.address)?.as_ref().ok());
-        node.id.map_or_else(|| there.any(|it| std::ptr::eq(it, node)), |own| own == id)
     }
 
     /// Whether the leader of the quorum hears from a node that does not answer here.

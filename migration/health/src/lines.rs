@@ -57,6 +57,7 @@ pub(crate) fn overview(status: &Status) -> Vec<(&'static str, String)> {
         0 => "none".to_owned(),
         count => counted(count, "partitions"),
     });
+    let broker_scrub = last_scrub(status, true);
     let lines = [
         ("Nodes", Some(programs(status))),
         ("Controller", Some(controller)),
@@ -65,7 +66,8 @@ pub(crate) fn overview(status: &Status) -> Vec<(&'static str, String)> {
         ("Reassigning", Some(reassignments)),
         ("Disks", Some(disks(status).unwrap_or_else(unknown))),
         ("Damage", Some(damage(status))),
-        ("Last scrub", last_scrub(status)),
+        ("Last scrub", broker_scrub.clone()),
+        (if broker_scrub.is_some() { "" } else { "Last scrub" }, last_scrub(status, false)),
         ("Migration", migration(status)),
         ("Handover", handover(status)),
     ];
@@ -167,19 +169,16 @@ pub fn scrub(scrub: &Scrub, now_ms: TimestampMs) -> String {
     format!("{} UTC ({} ago){rest}", date_and_time(last_ms), ago(last_ms))
 }
 
-fn last_scrub(status: &Status) -> Option<String> {
-    let merged = |of_brokers: bool| {
-        scrubs(status).filter(|(is_broker, _)| *is_broker == of_brokers).map(|(_, it)| it).reduce(|a, b| Scrub {
-            last_ms: a.last_ms.max(b.last_ms),
-            oldest_ms: a.oldest_ms.into_iter().chain(b.oldest_ms).min(),
-            never_scrubbed: a.never_scrubbed + b.never_scrubbed,
-            repaired: 0,
-        })
-    };
-    let roles = [("brokers", merged(true)), ("controllers", merged(false))];
-    let parts =
-        roles.into_iter().filter_map(|(role, it)| Some(format!("{role}: {}", scrub(&it?, status.checked_at_ms))));
-    Some(Vec::from_iter(parts).join(" · ")).filter(|line| !line.is_empty())
+/// Of all brokers together, or of all controllers.
+fn last_scrub(status: &Status, of_brokers: bool) -> Option<String> {
+    let all = scrubs(status).filter(|(is_broker, _)| *is_broker == of_brokers).map(|(_, it)| it);
+    let merged = all.reduce(|a, b| Scrub {
+        last_ms: a.last_ms.max(b.last_ms),
+        oldest_ms: a.oldest_ms.into_iter().chain(b.oldest_ms).min(),
+        never_scrubbed: a.never_scrubbed + b.never_scrubbed,
+        repaired: 0,
+    })?;
+    Some(format!("{}: {}", if of_brokers { "brokers" } else { "controllers" }, scrub(&merged, status.checked_at_ms)))
 }
 
 fn migration(status: &Status) -> Option<String> {

@@ -26,6 +26,7 @@ mod recovery;
 mod replicated;
 mod restart;
 mod scrape;
+mod status;
 mod streams;
 mod tls;
 mod topics;
@@ -65,6 +66,7 @@ const OTHER: &[Case] = &[
     empty::CASE,
     restart::CASE,
     large::CASE,
+    status::CASE,
     failover::CASE,
     recovery::KRAFT,
     recovery::ZOOKEEPER,

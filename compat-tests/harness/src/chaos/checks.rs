@@ -61,6 +61,8 @@ pub enum Anomaly {
     Outage(String),
     /// A command crashed, did what it had to refuse, or did not do what it had to.
     CommandFailed(String),
+    /// `kedge status` did not name this fault.
+    NotInStatus(String),
 }
 
 /// A partition as a broker shows it.
@@ -309,6 +311,7 @@ impl fmt::Display for Anomaly {
             Anomaly::IdUsedTwice(id) => write!(f, "{id} was issued twice"),
             Anomaly::Disturbed(partition) => write!(f, "a step of a clock caused an election for {partition}"),
             Anomaly::Outage(what) => write!(f, "an approved restart caused an outage: {what}"),
+            Anomaly::NotInStatus(what) => write!(f, "kedge status did not name {what}"),
             Anomaly::CommandFailed(what) => write!(f, "a command failed: {what}"),
         }
     }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use serde_json::Value;
 
 use super::{Checked, checks::Anomaly, command::Command, log, server::Setup};
-use crate::dynamic_quorum::Described;
+use crate::{dynamic_quorum::Described, status::StatusCommand};
 
 /// Longer than any timeout of a command itself.
 const DEADLINE: Duration = Duration::from_secs(120);
@@ -92,6 +92,11 @@ impl Commands {
     fn to_brokers(&self) -> String {
         let login = self.client_files.as_ref().map(|[file, _]| format!("--command-config {}", file.display()));
         format!("--bootstrap-server {} {}", self.bootstrap, login.unwrap_or_default())
+    }
+
+    /// `kedge status`, which begins at the brokers.
+    pub(super) fn status(&self) -> StatusCommand {
+        StatusCommand::of_brokers(&self.site, &self.bootstrap).with(&self.login()).on(&self.host)
     }
 
     fn features(&self, arguments: &str) -> String {

@@ -17,7 +17,7 @@
 //! | `setup`, `security`, `nodes`, `server`, `clock`, `damage` | The cluster and its faults |
 //! | `commands`, `operator`, `restarts`, `elections`, `log_loss`, `lost_broker` | What the operator does |
 //! | `clients` | The workload |
-//! | `verdict`, `inspect`, `status`, `plant` | The checks, and damage that shows that they can fail |
+//! | `verdict`, `inspect`, `status`, `health`, `plant` | The checks, and damage that shows that they can fail |
 
 pub mod checks;
 mod clients;
@@ -28,6 +28,7 @@ pub mod comparisons;
 mod damage;
 mod elections;
 pub mod fixed;
+mod health;
 pub mod history;
 mod inspect;
 mod log_loss;
@@ -70,6 +71,7 @@ use crate::{
     reports::ReportFollower,
 };
 use clients::Clients;
+use health::HealthWatch;
 use nodes::Nodes;
 use operator::Operator;
 pub use plant::Plant;
@@ -194,14 +196,17 @@ impl<'a> Run<'a> {
         if state_before == State::ApacheLeads && self.state == State::ApacheLeads && !is_harmless {
             self.operator = Some(Operator::after_take_back(&self.nodes.commands, self.follow_logs()));
         }
+        let health = (!steps.is_empty()).then(|| HealthWatch::start(&self.nodes));
         let mut began = Instant::now();
         let mut command = None;
         for Step { at, action } in steps {
             sleep((began + *at).saturating_duration_since(Instant::now()));
             self.say(&format!("  {action}"));
+            health.iter().for_each(|health| health.expect(&self.nodes, action));
             if let Some(kind) = self.nodes.apply(action)? {
                 self.summary.count_injected(kind);
             }
+            health.iter().for_each(|health| health.note(&self.nodes, action));
             match *action {
                 Action::Run(run, mistake) => {
                     command = Some(run);
@@ -216,6 +221,7 @@ impl<'a> Run<'a> {
         }
         self.wait_for_recovery()?;
         self.stop_operator();
+        health.map_or(Ok(()), |health| health.stop(&mut self.summary))?;
         if restricts_deletions {
             self.clients.allow_deletions()?;
         }

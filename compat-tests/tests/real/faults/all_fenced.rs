@@ -5,6 +5,7 @@ use kedge_harness::{
     cluster::{Cluster, Mode, Shape},
     load::client_source,
     requests,
+    status::{StatusCommand, kinds},
     tools::produce_lines,
     topics::create_in_sync,
     wait_for, wire,
@@ -37,6 +38,8 @@ fn a_consumer_continues_after_all_brokers_were_fenced_and_no_restart_is_safe_mea
     let refusal =
         KedgeProcess::run(&site, ["migrate", "safe-to-restart", "1", "--bootstrap-server", &bootstrap], SOON).unwrap();
     assert!(refusal.status.code() == Some(4) && refusal.stderr.contains("all brokers are fenced"), "{refusal:?}");
+    let status = StatusCommand::of_brokers(&site, &bootstrap).json();
+    assert_eq!(kinds(&status), ["broker-fenced", "offline-partitions"], "{status}");
 
     cluster.brokers[0].restart_with(|config| config.with("broker.heartbeat.interval.ms", 500));
     produce_lines(&site, &bootstrap, "--topic orders", "after\n");

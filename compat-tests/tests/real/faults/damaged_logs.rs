@@ -4,6 +4,7 @@ use std::path::Path;
 
 use kedge_harness::{
     Kedge, SOON, requests,
+    status::StatusCommand,
     topics::{alter_topic_config, create_on_brokers, wait_for_full_isr, wait_for_partitions},
     wait_for, wire,
 };
@@ -41,6 +42,7 @@ fn damage_costs_at_most_its_own_replica() {
     wait_for_partitions(&broker, "zeroed-topic-id", "the damaged replica to stop leading", SOON, |it| {
         it.leader.is_none()
     });
+    StatusCommand::of_brokers(&site, &broker).wait_for_problem("offline-replicas", "zeroed-topic-id-0");
     alter_topic_config(&site, &broker, "flipped-offset", "cleanup.policy=compact");
     node.process.wait_for_log_line(&["cannot clean this log", "flipped-offset-0"], SOON).unwrap();
     assert_eq!(produce(&broker, "flipped-offset"), Ok(RECORDS));

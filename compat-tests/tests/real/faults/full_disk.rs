@@ -9,7 +9,7 @@ use kedge_harness::{
         fixed::*,
         schedule::{Action::*, Node},
     },
-    cluster::ask_each,
+    cluster::{ask_each, node_id},
     load::client_source,
     requests,
     topics::{create_in_sync, describe},
@@ -54,6 +54,7 @@ fn a_full_disk_rejects_records_until_retention_has_made_room() {
         let bytes = |name: &str| run.metric(full, &format!("kedge_log_directory_{name}_bytes{label}"));
         assert_eq!(bytes("reserve"), RESERVE_BYTES as f64);
         assert!(bytes("usable") < (RESERVE_BYTES + 1_000_000) as f64);
+        run.status().wait_for_problem("disk-full", node_id(run.config(full)));
 
         run.apply_all(BROKERS.map(Kill));
         run.apply_all(BROKERS.map(Start));

@@ -56,6 +56,7 @@ fn a_hung_disk_stops_only_its_own_partitions_goes_offline_and_returns() {
         for is_for_good in [false, true] {
             run.apply(FreezeDisk(BROKER_1));
             wait_for("the stall", || is(run, "kedge_log_directory_stalled"));
+            run.status().wait_for_problem("disk-hung", 1);
             // Broker 1 leads some of them, and is in the ISR of all.
             for partition in &healthy {
                 assert!(accepts_a_record(run, *partition, SOON), "partition {partition}");
@@ -64,6 +65,7 @@ fn a_hung_disk_stops_only_its_own_partitions_goes_offline_and_returns() {
             assert!(healthy.iter().all(|it| partitions[*it as usize].isr.len() == 3) && !is_offline(run));
             if is_for_good {
                 wait_for("the directory to be offline", || is_offline(run));
+                run.status().wait_for_problem("offline-replicas", format!("{PROBED}-{}", frozen[0]));
             } else {
                 run.apply(RestoreDisks(BROKER_1));
                 all_in_sync(&bootstrap);

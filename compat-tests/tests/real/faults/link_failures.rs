@@ -38,6 +38,7 @@ fn a_topic_created_while_its_broker_is_cut_from_zookeeper_keeps_its_retention() 
 
         run.apply(Partition(Cut::Reset, BROKER_2, vec![ZOOKEEPER]));
         create_on_brokers(&controller, "kept", &[2], &[("retention.ms", "-1")]);
+        run.status().wait_for_problem("zookeeper-unreachable", 2);
         sleep(Duration::from_secs(3));
         run.apply(Heal);
 

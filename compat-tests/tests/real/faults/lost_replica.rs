@@ -10,6 +10,7 @@ use kedge_harness::{
     },
     recovery::{PARTITIONS, TOPIC, assert_equal_segments, segment, start_load_at},
     shares::all_topics,
+    status::has_problem,
     topics::wait_for_partitions,
     wait_for,
 };
@@ -54,6 +55,8 @@ fn restart_and_wait_for_broker_2(run: &mut FixedRun, controller: Node) {
     });
     assert!(run.metric(BROKER_1, "kafka_server_replicamanager_underminisrpartitioncount") >= f64::from(PARTITIONS));
     run.process(BROKER_1).wait_for_log_line(&["waits for brokers", "orders-0", "2"], SOON).unwrap();
+    let status = run.status().wait_for_problem("waiting-partitions", "orders-0");
+    assert!(has_problem(&status, &["waiting-partitions"], &2.into()) && status["health"] == "critical", "{status}");
     wait_for("waiting partitions that count as offline", || {
         // Some of the workload's partitions are offline anyway, because only the stopped brokers have them.
         let topics = all_topics(&run.address(BROKER_1)).unwrap().topics.into_iter();

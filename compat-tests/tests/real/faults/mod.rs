@@ -18,8 +18,11 @@ mod long_lost_replica;
 mod long_network_faults;
 #[cfg(feature = "long")]
 mod long_repair_with_apache;
+#[cfg(feature = "long")]
+mod long_status;
 mod lost_replica;
 mod n_minus_one;
 mod one_identity;
 mod power_loss;
 mod scrub;
+mod status;

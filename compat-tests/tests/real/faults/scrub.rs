@@ -7,6 +7,7 @@ use kedge_harness::{
     cluster::{Cluster, Mode, Shape},
     recovery::{PARTITIONS, TOPIC, assert_recovered, flip, segment, start_load},
     requests,
+    status::{StatusCommand, node},
     tools::try_balance,
     topics::{create_on_brokers, wait_for_full_isr, wait_for_partitions},
     wait_for, wire,
@@ -141,6 +142,13 @@ fn a_single_replica_loses_only_the_damaged_batch(cluster: &mut Cluster) {
     let output = scrub(cluster, &["--topic", "single"]);
     assert!(output.stdout.contains("single-0 on broker 3 is damaged:\n  offset 4: "), "{}", output.stdout);
     assert!(output.success().is_err());
+    let status = StatusCommand::of_brokers(&cluster.site, &cluster.bootstrap()).wait_for_problem("damage", "single-0");
+    assert!(status["health"] == "critical" && node(&status, 3)["broker"]["scrub"]["last_ms"].is_number(), "{status}");
+    let described = scrub(cluster, &["--describe"]).stdout;
+    assert!(
+        described.lines().any(|it| it.starts_with("Last scrub on broker 3: ") && it.contains(" UTC (")),
+        "{described}"
+    );
     cluster.brokers[2].kill();
     cluster.brokers[2].restart();
     let broker = &cluster.brokers[2];

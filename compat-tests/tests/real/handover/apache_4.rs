@@ -18,6 +18,7 @@ use kedge_harness::{
     migration::MigrationCluster,
     page::Page,
     recovery::{PARTITIONS, TOPIC, assert_equal_segments, start_load},
+    status::StatusCommand,
     topics::{all_in_sync, create_in_sync, create_on_the_wire},
     wait_for, wire,
 };
@@ -145,8 +146,15 @@ impl Journey {
         assert_eq!(self.handover.wait_until_led_by("apache-kafka"), id);
         if has_three_voters {
             self.assert_restart_is_unsafe(id, "passive Kedge voters");
+            let status = self.status().wait_for_problem("handover", id);
+            assert_eq!(status["handover"]["led_by"], "apache-kafka");
         }
         id
+    }
+
+    fn status(&self) -> StatusCommand {
+        let login = self.handover.login.as_ref().map(|file| format!("--command-config {file}")).unwrap_or_default();
+        StatusCommand::of_brokers(&self.handover.site, &self.handover.bootstrap()).with(&login)
     }
 
     /// `safe-to-restart` finds the voters through a broker.

@@ -3,10 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_admin::safe_to_restart::verdict;
+use kedge_health::{
+    facts::{Facts, NodeFacts, PartitionFacts, Role},
+    problems::Health,
+    status::{Handover, Status},
+};
 use kedge_metadata_state::{
     history::{HistoryEntry, Issuer, Verification},
     sidecar::{ForeignWrite, MigrationPhase, ZnodeChange},
 };
+use kedge_metadata_store::handover::{VoterMode, VoterStatus};
 use kedge_migration::{
     codes,
     controller_role::{RoleChange, RoleCommand},
@@ -14,6 +20,7 @@ use kedge_migration::{
     node_api::{
         CopyView, MigrationStatus, NodeDescription, NodeReply, NodeRequest, ProblemView, ProgressView, SettingsCommand,
     },
+    node_report::{BrokerReport, ControllerReport, Disk, DiskState, NodeReport, PartitionTable, Reassignment, Scrub},
     readiness::Problem,
     rollback::RollbackCommand,
     state::MigrationState,
@@ -57,6 +64,9 @@ fn exit_codes(found: &mut BTreeSet<String>) {
     for word in words.map(|word| word.parse::<MigrationState>().expect("a state")) {
         found.insert(format!("exit migrate status --exit-code {} {}", word.name(), word.exit_code()));
     }
+    for health in [Health::Healthy, Health::Warning, Health::Critical, Health::Unknown] {
+        found.insert(format!("exit status {} {}", health.name(), health.exit_code()));
+    }
     for verdict in [Verdict::Equal, Verdict::Different, Verdict::NotComparable] {
         found.insert(format!("exit migrate verify {verdict} {}", verdict.exit_code()));
     }
@@ -72,6 +82,24 @@ fn verdict_on_only_replica() -> Option<verdict::Verdict> {
     };
     let broker = verdict::Broker { is_alive: true, partitions: vec![partition], silent: Vec::new() };
     verdict::Facts { node_id: 1, broker: Some(broker), quorum: verdict::Quorum::None }.verdict(false)
+}
+
+/// The status of one node that has every role and every part.
+fn cluster_status() -> Status {
+    let disks = vec![Disk { path: String::new(), state: DiskState::Full, usable_bytes: None }];
+    let mode = VoterMode::Openraft { generation: 0 };
+    let voter = VoterStatus { mode, epoch: 0, leader_id: None, last_epoch: 0, log_end_offset: 0, is_newcomer: false };
+    let controller = ControllerReport { voter, failure: None, damaged_files: Vec::new(), scrub: Scrub::default() };
+    let report =
+        NodeReport { broker: Some(BrokerReport::default()), controller: Some(controller), ..Default::default() };
+    let node =
+        NodeFacts { id: Some(1), disks: Some(disks), report, migration: Some(Box::default()), ..Default::default() };
+    let answers = BTreeMap::from([(String::new(), Ok(node))]);
+    let table = PartitionTable { topics: Vec::new(), reassignments: vec![Reassignment::default()] };
+    let partitions = Some(PartitionFacts { source: (Role::Broker, String::new()), table, has_reassignments: true });
+    let facts = Facts { brokers: answers.clone(), controllers: answers, partitions, ..Facts::default() };
+    let handover = Handover { led_by: None, apache_voters: vec![1], kedge_voters: vec![1], passive_voters: vec![1] };
+    Status { handover: Some(handover), ..Status::of(&facts) }
 }
 
 /// An example of each document that tools print or nodes send each other, with every field present.
@@ -118,6 +146,8 @@ fn documents() -> Vec<(&'static str, Value)> {
         |change| NodeRequest::ControllerRole(RoleCommand { cluster_id: String::new(), execute: true, change });
     let requests = [
         NodeRequest::Describe,
+        NodeRequest::Report,
+        NodeRequest::Partitions,
         NodeRequest::Try(Default::default()),
         NodeRequest::Arm(SettingsCommand { cluster_id: String::new(), voters: BTreeMap::new(), is_on_brokers: true }),
         role_command(RoleChange::Add { voters: BTreeMap::new(), may_form_quorum: true }),
@@ -151,6 +181,7 @@ fn documents() -> Vec<(&'static str, Value)> {
     ];
     let mut documents = vec![
         ("status", document(&status)),
+        ("cluster-status", document(&cluster_status())),
         ("verify", document(&proof)),
         ("command", document(&CommandResult::default())),
         ("preflight", preflight::tests::document()),

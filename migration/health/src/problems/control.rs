@@ -4,7 +4,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::state::MigrationState;
 use kedge_report::view::{counted, thousands};
 
-use super::{Health, Kind, Problem, Scene, sentence};
+use super::{Health, Kind, Problem, Scene, capitalized, sentence};
 use crate::{
     cluster::{State, in_state},
     facts::{FailureKind, Mode, Program},
@@ -183,7 +183,8 @@ fn migration(scene: &Scene<'_>) -> Vec<Problem> {
     let mut problems = Vec::from_iter(status.blocked.iter().map(|it| {
         let verb = if it.is_blocking { "is blocked by" } else { "has the warning" };
         let found = problem(Health::Warning, format!("The migration {verb} {}.", it.code));
-        let found = found.cause(format!("{}.", it.title.trim_end_matches('.'))).details(it.places.iter().cloned());
+        let found =
+            found.cause(format!("{}.", capitalized(it.title.trim_end_matches('.')))).details(it.places.iter().cloned());
         found.next(it.fix.clone(), format!("kedge explain {}", kedge_report::view::quoted(&it.code)))
     }));
     if let Some(silence) = &status.zookeeper_silence {

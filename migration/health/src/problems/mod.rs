@@ -175,7 +175,12 @@ fn agreeing<'a>(count: usize, one: &'a str, several: &'a str) -> &'a str {
 /// Such as `Brokers 1 and 2 are down.`
 fn sentence(plural: &str, ids: &[BrokerId], one: &str, several: &str) -> String {
     let text = format!("{} {}.", crate::lines::named(plural, ids), agreeing(ids.len(), one, several));
-    text[..1].to_uppercase() + &text[1..]
+    capitalized(&text)
+}
+
+fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
 }
 
 /// Such as `12 partitions have no leader.`

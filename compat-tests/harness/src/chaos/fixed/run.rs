@@ -28,6 +28,7 @@ use crate::{
     metric_value,
     node::Program,
     recovery::write_records,
+    status::StatusCommand,
     topics::all_in_sync,
 };
 
@@ -218,6 +219,11 @@ impl<'a> FixedRun<'a> {
     pub fn kedge(&self, line: &str) -> String {
         let commands = &self.nodes().commands;
         expect_no_anomaly(commands.expect(&commands.call(line), &[0])).stdout
+    }
+
+    /// `kedge status` for this cluster.
+    pub fn status(&self) -> StatusCommand {
+        self.nodes().commands.status()
     }
 
     /// A load on a topic of the test's own, without clients yet. The workload's checks do not cover it.

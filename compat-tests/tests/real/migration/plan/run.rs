@@ -10,6 +10,7 @@ use kedge_harness::{
     SOON,
     hooked::{self, APPROVE_ALL, Hooked},
     load::Load,
+    status::StatusCommand,
     topics::create_on_the_wire,
     wait_for,
 };
@@ -75,6 +76,8 @@ fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     KedgeProcess::run(&cluster.site, ["migrate", "run", "plan"], SOON).unwrap().success().unwrap();
     assert!(!cluster.path("run state").exists());
     assert_mistakes_change_nothing(&cluster);
+    let status = StatusCommand::new(&cluster.site, "--plan plan");
+    assert_eq!(status.wait_until_healthy()["nodes"][1]["version"], "2.0");
 
     let mut load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 50);
     load.wait_for_more(20, SOON);
@@ -83,6 +86,7 @@ fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     assert!([1, 2].iter().all(|id| cluster.command_line(*id).contains("kafka.Kafka\0server ")));
     cluster.run("--approve other-brokers", 5, "--approve finalize");
     cluster.run(APPROVE_ALL, 0, "The migration is complete");
+    assert_eq!(status.wait_until_healthy()["migration"]["state"], "final");
     cluster.run("--back", 3, "ends at the step finalize");
     assert_eq!(cluster.starts(1) + cluster.starts(2), 4);
     assert_a_corrected_script_is_kept(&cluster);

@@ -9,6 +9,7 @@ import re
 import subprocess
 from pathlib import Path
 
+import bundle
 import clients
 import engine
 from engine import SHARED, docker
@@ -50,6 +51,7 @@ def services():
         2, "confluentinc/cp-kafka", volumes=[*SHARED, "data:/var/lib/kafka/data"], networks=["default", "other"]
     )
     second["environment"]["KAFKA_OPTS"] = f"-Dexample.truststore={OWN_FILE}"
+    second["environment"]["KAFKA_SSL_KEY_PASSWORD"] = "s3cret-of-b"
     second["healthcheck"] = {"test": "test -e /usr/bin/kafka-server-start.sh", "interval": "5s"}
     return {"zookeeper": zookeeper, "a": first, "b": second}
 
@@ -132,6 +134,14 @@ def run(options, code=0):
     return kedge(f"migrate run plan --execute --cluster={cluster} --quiet-period=1 --wait-timeout=180 {options}", code)
 
 
+def support_bundle(code):
+    kedge("support-bundle --plan plan --output case.tar.gz", code)
+    files = bundle.read(DIRECTORY / "case.tar.gz", ["s3cret"])
+    assert "ssl.key.password=[hidden]" in files["hosts/node-2/settings/in-use.properties"]
+    assert all("started" in files[f"hosts/node-{node}/logs/docker.log"] for node in CONTAINERS)
+    return files
+
+
 @step
 def create_cluster():
     Path("/run/hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{it} {name}\n" for name, it in ADDRESSES.items()))
@@ -168,7 +178,9 @@ def the_containers_get_kedge():
     clients.start_load()
     STATE["identities"], STATE["images"] = identities(), images()
     plan()
+    support_bundle(2)
     run("--approve other-brokers --until migrate")
+    assert "kafka_server_" in support_bundle(0)["hosts/node-3/metrics.txt"]
     assert images() == [STATE["image"]] * 3 and identities() == STATE["identities"]
     clients.check()
 

@@ -4,10 +4,12 @@ import json
 import re
 import time
 
+import bundle
 import clients
 import cluster
 from cluster import APACHE_4, AS_ADMIN, KEDGE, ORIGINAL, assert_runs
 from commands import (
+    HOME,
     INVENTORY,
     PACE,
     PLAN,
@@ -85,6 +87,22 @@ def the_next_run_reaches_dual_write():
     for host in HOSTS:
         assert "shut down completed (kafka.server.KafkaServer)" in host.shell("journalctl -u kafka"), host.name
     clients.check()
+
+
+@step
+def a_support_bundle_has_the_journal_of_a_broker_that_is_down():
+    KAFKA3.shell("systemctl stop kafka")
+    output = command("./kedge support-bundle --plan plan --output case.tar.gz", codes=(2,))
+    KAFKA3.shell("systemctl start kafka")
+    assert "hosts/node-3: the metrics" in output and "hosts/node-2" not in output
+    generated = re.findall(r"^password=(.+)", (PLAN / "controller-secret.properties").read_text(), re.MULTILINE)
+    files = bundle.read(HOME / "case.tar.gz", ["s3cret", *generated])
+    for node in ("hosts/node-2", "hosts/node-3"):
+        assert "Kafka Server started" in files[f"{node}/logs/journal.log"]
+        assert "zookeeper.connect=" in files[f"{node}/settings/in-use.properties"]
+    assert "ActiveState=inactive" in files["hosts/node-3/service.txt"]
+    assert "kafka_server_" in files["hosts/node-2/metrics.txt"]
+    clients.wait_until_in_sync()
 
 
 @step

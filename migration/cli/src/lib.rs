@@ -1,4 +1,5 @@
-//! The commands that Kedge has in addition to Apache Kafka's tools: [`status`], [`migrate`], [`rolling`], [`handover`], [`explain`] and [`balance`].
+//! The commands that Kedge has in addition to Apache Kafka's tools: [`status`], [`migrate`], [`rolling`], [`handover`], [`explain`], [`balance`] and
+//! [`support_bundle`].
 //!
 //! A command asks the nodes and prints the answer. The decisions are made elsewhere: by the active controller (`kedge_migration`), or in
 //! `kedge_plan`, `kedge_run`, `kedge_offline` and `kedge_rehearsal`.
@@ -15,3 +16,4 @@ pub mod migrate;
 mod output;
 pub mod rolling;
 pub mod status;
+pub mod support_bundle;

@@ -45,6 +45,18 @@ impl Connection {
         }
     }
 
+    /// For a request that needs no `Open`, and may be cut off.
+    pub(crate) fn call_once<T: DeserializeOwned>(
+        name: &str,
+        command: &[String],
+        request: &Request,
+        timeout: Duration,
+    ) -> Result<T, Failure> {
+        let mut connection = Connection::spawn(name, command)
+            .map_err(|error| Failure::Failed(format!("{name}: cannot run {}: {error}", command[0])))?;
+        connection.call(request, timeout).inspect_err(|_| drop(connection.child.kill()))
+    }
+
     fn spawn(name: &str, command: &[String]) -> io::Result<Connection> {
         let stderr = tempfile::tempfile()?;
         let mut child = Command::new(&command[0])

@@ -9,7 +9,7 @@ mod cluster;
 mod commands;
 mod ending;
 mod evidence;
-mod hosts;
+pub(crate) mod hosts;
 mod outage;
 mod rolling;
 pub mod topology;

@@ -17,7 +17,8 @@
 //! `docker` and `hook` implement. `processes`, `process` and `command_line` read what runs. [`script`] writes what will
 //! run, with the `jvm_options` and the `log_levels` of the original. `service_user` performs tasks with the service's
 //! permissions. In a container, `pod` performs them, with the broker's `saved_settings` and `saved_files`. `leftovers`
-//! lists the old files to which no `references` remain. `rolling` has what differs in a rolling operation.
+//! lists the old files to which no `references` remain. `support` reads the node's part of a support bundle, without the lock.
+//! `rolling` has what differs in a rolling operation.
 
 mod adopted;
 mod command_line;
@@ -40,6 +41,7 @@ pub mod script;
 mod service;
 mod service_user;
 mod store;
+pub(crate) mod support;
 mod systemd;
 
 use std::{
@@ -122,6 +124,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         (Request::Perform(job), _) => perform(&job).map(json).map_err(|error| HostError::Refused(error.0)),
         (Request::InPod(task), _) => pod::perform(*task).map(json),
         (Request::ForwardSignal, _) => pod::forward_signal().map(json),
+        (Request::Support(request), _) => Ok(json(support::answer(*request))),
         (_, None) => refuse("no node was named"),
         (Request::Lock, Some(node)) => node.store.lock().map(json),
         (Request::Inspect, Some(node)) => node.inspect().map(json),

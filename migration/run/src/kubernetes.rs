@@ -3,6 +3,7 @@
 //! [`inventory`] names the StatefulSet. `template` is the change, `store` has the lock and the `stored` intents, and `snapshot` derives each
 //! node's status from the `objects` that `kubectl` returns. `actions` restarts a pod. Before that, `checks` applies the `requirements`,
 //! tries the `images`, and puts an `installation` of Kedge on each volume, which performs the tasks in the broker's own container.
+//! `support` reads a pod's part of a support bundle.
 
 mod actions;
 mod checks;
@@ -15,6 +16,7 @@ mod requirements;
 mod snapshot;
 mod store;
 mod stored;
+mod support;
 mod template;
 #[cfg(test)]
 mod tests;

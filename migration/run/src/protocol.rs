@@ -22,6 +22,7 @@ use kedge_plan::{
     steps::Setup,
     world::Action,
 };
+use kedge_support::{limits::Limits, redact::Tail};
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -139,6 +140,28 @@ pub enum Request {
     Detach(Box<Detached>),
     /// To a copy that enters the file system of a broker's container.
     Capture(Box<Capture>),
+    /// The only request of `kedge support-bundle`. It changes nothing, and its response is redacted.
+    Support(Box<SupportRequest>),
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct SupportRequest {
+    pub assignment: Assignment,
+    pub limits: Limits,
+    /// None on a machine.
+    pub pod: Option<PodView>,
+}
+
+/// What only Kubernetes knows about a pod. The pod redacts it, because only the pod knows its secrets.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct PodView {
+    pub state: serde_json::Value,
+    /// Those that its specification contains.
+    pub variables: BTreeMap<String, String>,
+    /// Each with its name in the bundle, and its origin.
+    pub logs: Vec<(String, String, Tail)>,
+    /// What is missing, and why.
+    pub gaps: Vec<(String, String)>,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -179,6 +179,16 @@ pub(super) const BALANCE: &str = r"Examples:
   kedge balance start --bootstrap-server localhost:9092 --drain 4
   kedge balance status --bootstrap-server localhost:9092";
 
+pub(super) const SUPPORT_BUNDLE: &str = r"Examples:
+  # The cluster, and every host of a plan
+  kedge support-bundle --plan plan
+  # The cluster, and the node on this host
+  kedge support-bundle --bootstrap-server kafka1:9092 --config /etc/kedge/server.properties
+
+It changes nothing, and works while nodes are down or a run is in progress. docs/support-bundle.md lists the contents.
+
+Exit codes: 0 complete, 2 some parts are missing, 3 the archive could not be written, 4 nothing could be collected.";
+
 pub(super) const HANDOVER: &str = r"Examples:
   # List what would break under Apache Kafka 4
   kedge handover check --bootstrap-controller ctl1:9093

@@ -15,7 +15,7 @@ const KEDGE: &[Group] = &[
     ("Place partitions", "balance reassign leader-election"),
     (
         "Manage the cluster (begin with: kedge status)",
-        "status cluster metadata-quorum features broker-api-versions log-dirs scrub dump-log",
+        "status support-bundle cluster metadata-quorum features broker-api-versions log-dirs scrub dump-log",
     ),
     ("Measure performance", "producer-perf-test consumer-perf-test e2e-latency"),
 ];

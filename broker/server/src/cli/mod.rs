@@ -25,6 +25,7 @@ use kedge_migration_cli::{
     migrate::{self, MigrateCommand, safe_to_restart::SafeToRestartArgs},
     rolling::{self, RollingCommand},
     status::{self, StatusArgs},
+    support_bundle::{self, SupportBundleArgs},
 };
 use kedge_tools::{
     ToolError,
@@ -140,6 +141,9 @@ enum Command {
     /// Checks the brokers' logs or the controllers' metadata files for damage, and repairs it.
     #[command(after_help = examples::SCRUB)]
     Scrub(ScrubArgs),
+    /// Writes an archive with the status, versions, settings, recent logs and metrics, without secrets or records.
+    #[command(after_help = examples::SUPPORT_BUNDLE)]
+    SupportBundle(SupportBundleArgs),
     /// Triggers a preferred or an unclean leader election.
     #[command(after_help = examples::LEADER_ELECTION)]
     LeaderElection(LeaderElectionArgs),
@@ -197,7 +201,7 @@ pub fn main() -> ExitCode {
             let _ = error.print();
             let has_own_codes = matches!(
                 std::env::args().nth(1).as_deref(),
-                Some("migrate" | "rolling" | "handover" | "safe-to-restart" | "status")
+                Some("migrate" | "rolling" | "handover" | "safe-to-restart" | "status" | "support-bundle")
             );
             let usage = if has_own_codes { kedge_report::exit_code::Exit::Usage.code() } else { 1 };
             return if is_error { ExitCode::from(usage) } else { ExitCode::SUCCESS };
@@ -231,6 +235,7 @@ pub fn main() -> ExitCode {
         Command::GetOffsets(args) => tool(|out| get_offsets::run(&args, out)),
         Command::LogDirs(args) => tool(|out| log_dirs::run(&args, out)),
         Command::Scrub(args) => tool(|out| scrub::run(&args, out)),
+        Command::SupportBundle(args) => support_bundle::main(&args, VERSION),
         Command::LeaderElection(args) => tool(|out| leader_election::run(&args, out)),
         Command::Reassign(args) => tool(|out| reassign::run(&args, out)),
         Command::Balance(command) => balance::main(&command),

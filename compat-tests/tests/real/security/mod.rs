@@ -12,3 +12,4 @@ mod secured_sasl;
 mod secured_tls;
 mod security_page;
 mod security_tools;
+mod support_bundle;

@@ -28,6 +28,7 @@ use kedge_migration::{
 };
 use kedge_plan::{example_clusters, layout::Layout, monitoring, routes::Plan};
 use kedge_report::document::Report;
+use kedge_support::archive::Index;
 use serde::Serialize;
 use serde_json::{Value, json};
 
@@ -190,6 +191,7 @@ fn documents() -> Vec<(&'static str, Value)> {
         ("plan", plan_document()),
         ("rehearse", document(&rehearse::report(&rehearse::tests::outcome()))),
         ("safe-to-restart", document(&verdict_on_only_replica())),
+        ("support-bundle", support_bundle_document()),
         ("report", document(&Report::new(&status, "", 0))),
     ];
     documents.extend(requests.iter().map(|request| ("node-request", tagged(document(request)))));
@@ -232,6 +234,11 @@ fn tagged(request: Value) -> Value {
         }
         other => other,
     }
+}
+
+fn support_bundle_document() -> Value {
+    let index = Index { files: vec![Default::default()], missing: vec![Default::default()], ..Index::default() };
+    crate::support_bundle::document("".as_ref(), &index)
 }
 
 fn plan_document() -> Value {

@@ -45,7 +45,7 @@ pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn
     })
 }
 
-fn assignments(
+pub(crate) fn assignments(
     settings: &Settings,
     procedure: &Procedure,
     hosts: BTreeMap<BrokerId, Host>,

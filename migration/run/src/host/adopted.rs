@@ -5,7 +5,7 @@
 //! exist. Without systemd or without root, they run as plain processes. `--back` repeats the original command line, or
 //! starts the unit if that had started the broker. `search` finds the process.
 
-mod search;
+pub(super) mod search;
 
 use std::{
     collections::BTreeMap,

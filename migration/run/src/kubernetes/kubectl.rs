@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, process::Command, time::Duration};
 
 use bytes::Bytes;
 use kedge_plan::world::Failure;
+use kedge_support::limits::PRINTED_LINES_MAX;
 use serde_json::{Value, json};
 
 use super::{
@@ -74,6 +75,22 @@ impl Kubectl {
 
     pub(super) fn get(&self, name: &str) -> Result<Option<Value>, Failure> {
         Ok(self.get_all(&[name])?.remove(name))
+    }
+
+    /// The end of a container's log, or of its log before its last restart.
+    pub(super) fn logs(
+        &self,
+        pod: &str,
+        container: &str,
+        is_previous: bool,
+        timeout: Duration,
+    ) -> Result<Vec<u8>, Failure> {
+        let options = [
+            format!("--container={container}"),
+            format!("--previous={is_previous}"),
+            format!("--tail={PRINTED_LINES_MAX}"),
+        ];
+        self.call("logs", &[pod, &options[0], &options[1], &options[2]], Input::Closed(Bytes::new()), timeout)
     }
 
     pub(super) fn missing(&self, name: &str) -> Failure {

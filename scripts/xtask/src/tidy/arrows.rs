@@ -40,6 +40,7 @@ const CLIENT: &str = "kedge-client";
 const ADMIN: &str = "kedge-admin";
 const PLAN: &str = "kedge-plan";
 const RUN: &str = "kedge-run";
+const SUPPORT: &str = "kedge-support";
 const MIGRATION_CLI: &str = "kedge-migration-cli";
 const TOOLS: &str = "kedge-tools";
 pub(crate) const SERVER: &str = "kedge-server";
@@ -95,7 +96,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             HEALTH,
         ],
     ),
-    (RUN, &[ADMIN, CLIENT, CONFIG, FILES, LOG, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, REPORT, COLLECTOR]),
+    (RUN, &[ADMIN, CLIENT, CONFIG, FILES, LOG, NET, STATE, STORE, MIGRATION, INSPECT, PLAN, REPORT, COLLECTOR, SUPPORT]),
+    (SUPPORT, &[CLIENT, CONFIG, CONFIG_SCHEMA, FILES, SECURITY, NET, PROTOCOL, STATE]),
     (PLAN, &[CONFIG, FILES, SECURITY, PROTOCOL, STATE, MIGRATION, INSPECT, REPORT]),
     (
         MIGRATION_CLI,
@@ -119,6 +121,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             RUN,
             REHEARSAL,
             REPORT,
+            SUPPORT,
             TREE_READER,
             ZOOKEEPER,
         ],

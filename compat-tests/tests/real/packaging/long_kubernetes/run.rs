@@ -133,6 +133,22 @@ fn assert_mistakes_change_nothing(cluster: &Cluster) {
     assert_eq!(cluster.kubectl("get configmap kafka-kedge-run --ignore-not-found"), "");
 }
 
+/// Kedge cannot run in the `failed` pod.
+fn assert_a_support_bundle_has_every_pod(cluster: &Cluster, failed: &str) {
+    cluster.script("kedge support-bundle --plan plan --output case.tar.gz", 2, "Kedge cannot run in the pod");
+    cluster.script("tar xzf case.tar.gz && grep -r hunter2 case", 1, "");
+    for (id, pod) in PODS.into_iter().enumerate() {
+        let read = |name: &str, words| cluster.script(&format!("cat case/hosts/node-{id}/{name}"), 0, words);
+        if pod == failed {
+            read("logs/previous-output.log", "migration.properties");
+            read("pod.json", "restartCount");
+        } else {
+            read("logs/output.log", "started");
+            read("settings/in-use.properties", "zookeeper.connect=");
+        }
+    }
+}
+
 #[test]
 fn a_stateful_set_goes_back_and_then_to_apache_4() {
     in_kubernetes("run::a_stateful_set_goes_back_and_then_to_apache_4", |site| {
@@ -196,6 +212,7 @@ fn a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start() {
         let [first] = cluster.pods_running("kedge server")[..] else { panic!("one broker runs Kedge") };
         cluster.kubectl(&format!("exec {first} -- rm /data/kedge-run/files/migration.properties"));
         cluster.restart_into_failure(first);
+        assert_a_support_bundle_has_every_pod(&cluster, first);
         cluster.script("run --back", 0, "original program");
 
         cluster.script("run --approve other-brokers,finalize", 0, COMPLETE);

@@ -15,7 +15,7 @@ use kedge_client::{
     tool::{ToolError, block_on, in_file, read_properties},
 };
 use kedge_config::is_sensitive;
-use kedge_files::names::run::{INVENTORY_FILE, PLAN_FILE};
+use kedge_files::names::run::INVENTORY_FILE;
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
     rolling::{self, Change},
@@ -26,13 +26,13 @@ use kedge_plan::{
 use kedge_report::{exit_code::Exit, view};
 use kedge_run::{
     driver::{
-        self, RollingRequest, Settings,
+        self, Settings,
         topology::{self, Addresses},
     },
     inventory, kubernetes,
 };
 
-use crate::migrate::run::{self, RunOptions, StepOptions, read_plan};
+use crate::migrate::run::{self, RunOptions, StepOptions};
 
 /// With another value for one of these, a node is no longer the one that its log directories and the cluster know, or it
 /// writes data that it cannot read with the former value.
@@ -246,12 +246,7 @@ pub fn main(command: &RollingCommand) -> ExitCode {
         settings.new_values = if settings.options.direction == Direction::Back { BTreeMap::new() } else { values };
         change
     });
-    let procedure = |settings: &Settings| {
-        let change = change.map_err(failed)?;
-        let plan = args.dir.join(PLAN_FILE).exists().then(|| read_plan(&args.dir)).transpose().map_err(failed)?;
-        let request = RollingRequest { change, cluster_id: args.options.cluster_id(), plan: plan.as_ref() };
-        driver::rolling_procedure(settings, request)
-    };
+    let procedure = |settings: &Settings| driver::rolling_procedure(settings, &change.map_err(failed)?, args.options.cluster_id());
     run::execute(&args.options, &steps, &settings, procedure).code().into()
 }
 

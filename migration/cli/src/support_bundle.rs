@@ -12,9 +12,11 @@ use clap::{ArgGroup, Args};
 use kedge_admin::logins::LoginArgs;
 use kedge_client::{servers, tool::ToolError};
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_plan::procedure::Procedure;
 use kedge_report::{exit_code::Exit, format::date_and_time, view};
-use kedge_run::support::{LocalNode, collect_hosts, collect_local};
+use kedge_run::{
+    directory::Directory,
+    support::{LocalNode, collect_hosts, collect_local},
+};
 use kedge_support::{
     archive::{Archive, EXTENSION, INDEX_FILE, Index},
     cluster::{Nodes, Role},
@@ -28,7 +30,6 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use crate::{
-    migrate::run::read_plan,
     output::{exit_code, print_json},
     status::ClusterArgs,
 };
@@ -71,7 +72,7 @@ pub struct SupportBundleArgs {
 struct Bundle<'a> {
     args: &'a SupportBundleArgs,
     /// None also if the plan cannot be read.
-    plan: Option<(&'a Path, Procedure)>,
+    plan: Option<(&'a Path, Directory)>,
     logins: LoginArgs,
     limits: Limits,
     archive: Mutex<Archive>,
@@ -91,14 +92,14 @@ fn run(args: &SupportBundleArgs, version: &str, out: &mut impl Write) -> Result<
 
     let mut own = Gathered::default();
     let plan =
-        args.cluster.plan.as_deref().and_then(|dir| Some((dir, own.or_miss("the hosts of the plan", read_plan(dir))?)));
+        args.cluster.plan.as_deref().and_then(|dir| Some((dir, own.or_miss("the hosts of the plan", Directory::read(dir))?)));
     let logins = plan.as_ref().map_or_else(
         || args.cluster.logins.clone(),
-        |(dir, it)| kedge_run::driver::logins(&args.cluster.logins, dir, it),
+        |(dir, it)| kedge_run::driver::logins(&args.cluster.logins, dir, it.procedure()),
     );
     let mut files: Vec<PathBuf> = [logins.command_config(), logins.controller_config()].into_iter().flatten().collect();
     files.extend(args.cluster.plan.iter().flat_map(|dir| plan::SECRET_FILES.map(|name| dir.join(name))));
-    files.extend(plan.iter().filter_map(|(_, procedure)| procedure.paths.from.as_ref().map(PathBuf::from)));
+    files.extend(plan.iter().filter_map(|(_, it)| it.procedure().paths.from.as_ref().map(PathBuf::from)));
     files.extend(args.config.clone());
     own.step("the passwords of the client files", limits.step, move |part| {
         let variables = std::env::vars_os().filter_map(|(name, it)| name.into_string().ok().zip(it.into_string().ok()));
@@ -158,8 +159,7 @@ impl Bundle<'_> {
         let given = if role == Role::Broker { bootstrap_server } else { bootstrap_controller };
         // The status reports an invalid address.
         let mut bootstrap = given.as_deref().and_then(|it| servers::parse(it).ok()).unwrap_or_default();
-        let planned = self.plan.iter().filter(|_| role == Role::Broker).flat_map(|(_, it)| it.nodes.values());
-        bootstrap.extend(planned.filter_map(|node| node.broker_address.clone()));
+        bootstrap.extend(self.plan.iter().filter(|_| role == Role::Broker).flat_map(|(_, it)| it.bootstrap_servers()));
         if bootstrap.is_empty() {
             return;
         }
@@ -190,7 +190,7 @@ impl Bundle<'_> {
 
     fn add_plan(&self) {
         let (Some(dir), limits) = (self.args.cluster.plan.clone(), self.limits) else { return };
-        let nodes = self.plan.iter().flat_map(|(_, procedure)| procedure.nodes.values());
+        let nodes = self.plan.iter().flat_map(|(_, it)| it.procedure().nodes.values());
         let names: BTreeSet<String> = nodes.filter_map(|node| node.settings_file.clone()).collect();
         let mut gathered = Gathered::default();
         gathered.step("everything", limits.step, move |part| plan::gather(&dir, &names, limits, part));
@@ -198,9 +198,9 @@ impl Bundle<'_> {
     }
 
     fn add_hosts(&self) {
-        let Some((dir, procedure)) = &self.plan else { return };
+        let Some((dir, directory)) = &self.plan else { return };
         let deliver = |id, collection| self.add(&format!("hosts/node-{id}"), collection);
-        if let Err(error) = collect_hosts(dir, procedure, self.limits, deliver) {
+        if let Err(error) = collect_hosts(dir, directory.procedure(), self.limits, deliver) {
             self.add("hosts", Collection::missing("everything", error));
         }
     }

@@ -46,7 +46,7 @@ pub use self::{
     commands::logins,
     hosts::complete_procedure,
     outage::{Outage, trouble},
-    rolling::{RollingRequest, rolling_procedure},
+    rolling::rolling_procedure,
 };
 use crate::{
     child,

@@ -20,7 +20,10 @@ pub(crate) const KEDGE_IN_IMAGE: &str = "/usr/bin/kedge";
 pub const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 pub const BOOTSTRAP_CONTROLLERS: &str = "bootstrap.controllers";
 
-const KEYS: [Key; 19] = [
+pub const CLUSTER_ID: &str = "cluster.id";
+
+const KEYS: [Key; 20] = [
+    (CLUSTER_ID, "", "The ID of the cluster."),
     (BOOTSTRAP_SERVERS, "", "The brokers through which kedge rolling finds the cluster."),
     (BOOTSTRAP_CONTROLLERS, "", "The controllers, if the brokers do not list them."),
     ("connection", "ssh", "ssh, or local for a node on this machine. For pods, see docs/run-kubernetes.md."),
@@ -124,7 +127,8 @@ pub fn template(procedure: &Procedure) -> String {
     let has_controllers = procedure.nodes.values().any(|node| node.is_new());
     for (key, default, comment) in KEYS {
         let line = match key {
-            BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if !is_rolling => continue,
+            CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if !is_rolling => continue,
+            CLUSTER_ID => property_line(key, &procedure.cluster_id),
             BOOTSTRAP_SERVERS => {
                 let brokers: Vec<&str> =
                     procedure.nodes.values().filter_map(|it| it.broker_address.as_deref()).collect();

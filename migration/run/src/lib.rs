@@ -4,7 +4,8 @@
 //! step**. The top of [`host`] explains what a host guarantees for that, and `docs/decisions/running-a-plan.md`
 //! has the reasons for the design.
 //!
-//! Start with [`driver`], which connects the engine to the hosts, the cluster and the operator.
+//! Start with [`driver`], which connects the engine to the hosts, the cluster and the operator. [`directory`] reads the files
+//! that name them.
 //!
 //! The [`hosts`] are of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says,
 //! and the two exchange the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. Both kinds
@@ -13,6 +14,7 @@
 
 pub mod child;
 mod connection;
+pub mod directory;
 pub mod driver;
 pub mod host;
 pub mod hosts;

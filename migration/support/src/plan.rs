@@ -17,7 +17,10 @@ use crate::{
 /// Only their secrets are read.
 pub const SECRET_FILES: [&str; 2] = [SECRET_FILE, CLIENT_FILE];
 /// The harmless keys of the inventory. Those with options or a command are missing on purpose.
-const INVENTORY_KEYS: [&str; 21] = [
+const INVENTORY_KEYS: [&str; 24] = [
+    "bootstrap.controllers",
+    "bootstrap.servers",
+    "cluster.id",
     "connection",
     "container",
     "controller.user",
@@ -60,7 +63,7 @@ pub fn gather(dir: &Path, settings_files: &BTreeSet<String>, limits: Limits, gat
     let text = |path: &Path| Ok(Content::Text(view.read_log(path, limits.log_bytes)?.text));
     let properties = |settings: Vec<Setting>| Content::Settings(vec![(String::new(), settings)]);
 
-    add(PLAN_FILE, true, &json);
+    add(PLAN_FILE, false, &json);
     add(INVENTORY_FILE, true, &|path| Ok(properties(settings::read(&view, path)?.into_iter().map(judged).collect())));
     for name in settings_files {
         add(name, true, &|path| settings::read(&view, path).map(properties));

@@ -16,8 +16,7 @@ use std::{
 use clap::Args;
 use kedge_admin::logins::LoginArgs;
 use kedge_client::tool::{ToolError, in_file};
-use kedge_config::read_text;
-use kedge_files::names::run::{PLAN_FILE, RUN_LOG_FILE};
+use kedge_files::names::run::RUN_LOG_FILE;
 use kedge_plan::{
     engine::{Options, Outcome},
     procedure::Procedure,
@@ -27,7 +26,10 @@ use kedge_plan::{
     world::{Failure, World as _},
 };
 use kedge_report::exit_code::Exit;
-use kedge_run::driver::{self, Checked, Driver, Opened, Outage, Settings};
+use kedge_run::{
+    directory::read_plan,
+    driver::{self, Checked, Driver, Opened, Outage, Settings},
+};
 
 use self::screen::Screen;
 use crate::execute::ExecuteArgs;
@@ -143,15 +145,6 @@ fn check_until(procedure: &Procedure, until: Option<StepName>) -> Result<(), Fai
     let names: Vec<String> = procedure.steps.iter().map(|step| step.name.to_string()).collect();
     let subject = if procedure.rolling.is_some() { "operation" } else { "plan" };
     Err(failed(format!("this {subject} has no step {until}; its steps are {}", names.join(", "))))
-}
-
-pub(crate) fn read_plan(dir: &Path) -> Result<Procedure, ToolError> {
-    let path = dir.join(PLAN_FILE);
-    let text = read_text(&path)
-        .map_err(|error| in_file(&path)(format!("{error}. Write a plan with kedge migrate plan --out DIR")))?;
-    let procedure: Procedure = serde_json::from_str(&text).map_err(in_file(&path))?;
-    procedure.validate().map_err(in_file(&path))?;
-    Ok(procedure)
 }
 
 fn failed(error: impl ToString) -> Failure {

@@ -34,7 +34,14 @@ pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn
     let path = plan_dir.join(INVENTORY_FILE);
     let file = read_properties(&path).map_err(failed)?;
     let invalid = |error: InventoryError| failed(in_file(&path)(error));
-    let assign = |hosts: BTreeMap<BrokerId, Host>| assignments(settings, procedure, hosts).map_err(failed);
+    let assign = |hosts: BTreeMap<BrokerId, Host>| {
+        let mut assignments = assignments(plan_dir, procedure, hosts).map_err(failed)?;
+        for assignment in assignments.values_mut() {
+            assignment.settings.extend(settings.new_values.clone());
+            assignment.accepts_loss = settings.accepts_loss;
+        }
+        Ok(assignments)
+    };
     let timeout = settings.options.timeout.max(REQUEST_TIMEOUT_MIN);
     Ok(match kubernetes::inventory::read(&file, procedure).map_err(invalid)? {
         Some(pods) => Box::new(StatefulSet::open(procedure, pods, random_uuid().to_string(), timeout, assign)?),
@@ -46,11 +53,10 @@ pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn
 }
 
 pub(crate) fn assignments(
-    settings: &Settings,
+    plan_dir: &Path,
     procedure: &Procedure,
     hosts: BTreeMap<BrokerId, Host>,
 ) -> Result<Assignments, ToolError> {
-    let Settings { plan_dir, new_values, accepts_loss, .. } = settings;
     let planned_secret = format!("{}/{SECRET_FILE}", procedure.paths.plan);
     let secret_path = plan_dir.join(SECRET_FILE);
     let mut assignments = BTreeMap::new();
@@ -70,7 +76,7 @@ pub(crate) fn assignments(
             zookeeper: procedure.zookeeper.clone(),
             route: procedure.route,
             rolling: procedure.rolling.is_some().then(|| Box::new(procedure.clone())),
-            accepts_loss: *accepts_loss,
+            accepts_loss: false,
             node_id,
             node,
             host,
@@ -78,7 +84,7 @@ pub(crate) fn assignments(
             settings: file
                 .iter()
                 .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                .chain(new_values.clone())
+                
                 .collect(),
             secret_file: secret.map(|text| (planned_secret.clone(), text)),
         };

@@ -5,9 +5,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kedge_admin::places::Places;
-use kedge_client::tool::{block_on, in_file, read_properties};
 use kedge_config::{Effect, effect};
-use kedge_files::names::run::{APACHE_4_FILE, INVENTORY_FILE};
+use kedge_files::names::run::APACHE_4_FILE;
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
 use kedge_migration::canary;
 use kedge_net::random::random_uuid;
@@ -29,50 +28,27 @@ use super::{
     topology::{self, Addresses},
 };
 use crate::{
-    inventory,
+    directory::Directory,
     protocol::{Task, VERSION},
 };
 
-/// What the operator has asked for, besides the [`Settings`].
-pub struct RollingRequest<'a> {
-    pub change: Change,
-    /// That of `--cluster`.
-    pub cluster_id: Option<&'a str>,
-    /// The migration's plan, if the inventory is in its directory. It has addresses, and the paths of the client files.
-    pub plan: Option<&'a Procedure>,
-}
-
 /// The operation that the hosts have stored, if the command continues it, or else a new one. It changes nothing.
-pub fn rolling_procedure(settings: &Settings, request: RollingRequest<'_>) -> Result<Procedure, Failure> {
-    let RollingRequest { change, cluster_id, plan } = request;
-    let path = settings.plan_dir.join(INVENTORY_FILE);
-    let file = read_properties(&path)
-        .map_err(|error| failed(format!("{error}\nWrite an inventory with kedge rolling inventory.")))?;
-    let ids = inventory::node_ids(&file).map_err(in_file(&path)).map_err(failed)?;
-    let addresses = Addresses::new(&file, plan).map_err(in_file(&path)).map_err(failed)?;
-    // A stored operation may have begun on another machine.
-    let on_this_machine = |mut procedure: Procedure| {
-        procedure.paths.command_config = plan.and_then(|plan| plan.paths.command_config.clone());
-        procedure.has_client_file = plan.is_some_and(|plan| plan.has_client_file);
-        procedure.zookeeper = plan.map(|plan| plan.zookeeper.clone()).unwrap_or_default();
-        procedure.rolling.iter_mut().for_each(|rolling| VERSION.clone_into(&mut rolling.kedge_version));
-        procedure
-    };
-    let mut surveyed = on_this_machine(rolling::for_survey(change.clone(), String::new(), &ids, VERSION.to_owned()));
+/// `cluster_id` is that of `--cluster`.
+pub fn rolling_procedure(settings: &Settings, change: &Change, cluster_id: Option<&str>) -> Result<Procedure, Failure> {
+    let directory = Directory::read(&settings.plan_dir).map_err(failed)?;
+    let Procedure { cluster_id: own_id, nodes, .. } = directory.survey.clone();
+    if let Some(meant) = cluster_id.filter(|meant| *meant != own_id) {
+        return Err(failed(format!("This directory is for cluster {own_id}, not {meant}.")));
+    }
+    let surveyed = rolling::for_survey(change.clone(), own_id, &nodes.into_keys().collect(), VERSION.to_owned());
+    let surveyed = directory.on_this_machine(surveyed);
     let places = Places::read(None, &logins(&settings.logins, &settings.plan_dir, &surveyed)).map_err(failed)?;
-    surveyed.cluster_id = match (cluster_id, plan) {
-        (Some(meant), Some(plan)) if meant != plan.cluster_id => {
-            return Err(failed(format!("This directory is for cluster {}, not {meant}.", plan.cluster_id)));
-        }
-        (Some(id), _) => id.to_owned(),
-        (None, Some(plan)) => plan.cluster_id.clone(),
-        (None, None) => block_on(topology::brokers(&places, &addresses.brokers)).map_err(failed)?.cluster_id,
-    };
     let survey = hosts::open(settings, &surveyed)?.survey()?;
-    match rolling::choose(&change, settings.options.direction, &survey).map_err(failed)? {
-        Choice::Continue(procedure) => Ok(on_this_machine(*procedure)),
+    match rolling::choose(change, settings.options.direction, &survey).map_err(failed)? {
+        Choice::Continue(procedure) => Ok(directory.on_this_machine(*procedure)),
         Choice::Begin(number) => {
-            let cluster = topology::read(places, &addresses, &surveyed, settings.options.timeout.min(SURVEY_TIMEOUT))?;
+            let timeout = settings.options.timeout.min(SURVEY_TIMEOUT);
+            let cluster = topology::read(places, &Addresses::of_directory(&directory), &surveyed, timeout)?;
             rolling::procedure(surveyed, (number, random_uuid().to_string()), &survey, cluster).map_err(failed)
         }
     }

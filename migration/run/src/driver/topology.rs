@@ -15,7 +15,7 @@ use kedge_client::{
     tool::{ToolError, block_on},
 };
 use kedge_collector::link::{Limit, Link};
-use kedge_config::{Properties, host_and_port};
+use kedge_config::host_and_port;
 use kedge_inspect::apache;
 use kedge_metadata_state::{
     BrokerId,
@@ -30,7 +30,7 @@ use kedge_plan::{
 };
 
 use super::{cluster::Cluster, failed};
-use crate::inventory::{BOOTSTRAP_CONTROLLERS, BOOTSTRAP_SERVERS};
+use crate::{directory::Directory, inventory::BOOTSTRAP_CONTROLLERS};
 
 const LIMIT: Limit = Limit::Each(Duration::from_secs(10));
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -46,18 +46,13 @@ pub struct Addresses {
 }
 
 impl Addresses {
-    /// Those of the inventory, or else of the plan.
-    pub fn new(inventory: &Properties, plan: Option<&Procedure>) -> Result<Addresses, ToolError> {
-        let listed =
-            |key: &str| inventory.get(key).filter(|it| !it.trim().is_empty()).map(servers::resolve).transpose();
-        let planned = plan.map(|plan| plan.nodes.values().filter_map(|node| node.broker_address.clone()).collect());
-        Ok(Addresses {
-            brokers: listed(BOOTSTRAP_SERVERS)?
-                .or(planned)
-                .ok_or_else(|| ToolError(format!("set {BOOTSTRAP_SERVERS}")))?,
-            controllers: listed(BOOTSTRAP_CONTROLLERS)?.unwrap_or_default(),
-            planned_voters: plan.iter().flat_map(|plan| plan.voters()).map(|(_, address)| address.to_owned()).collect(),
-        })
+    pub(super) fn of_directory(directory: &Directory) -> Addresses {
+        let voters = directory.plan.iter().flat_map(Procedure::voters);
+        Addresses {
+            brokers: directory.bootstrap_servers(),
+            controllers: directory.controllers.clone(),
+            planned_voters: voters.map(|(_, address)| address.to_owned()).collect(),
+        }
     }
 
     pub fn of_servers(brokers: Vec<String>, controllers: Vec<String>) -> Addresses {

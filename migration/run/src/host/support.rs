@@ -14,7 +14,7 @@ use std::{
 };
 
 use kedge_files::names::run::{
-    KRAFT_FILE, LAUNCH_FILE, MIGRATION_FILE, OUTPUT_FILE, PROCESS_FILE, SELF_CONTAINED_FILE,
+    APACHE_4_FILE, KRAFT_FILE, LAUNCH_FILE, MIGRATION_FILE, OUTPUT_FILE, PROCESS_FILE, SELF_CONTAINED_FILE,
 };
 use kedge_plan::{state::Process, steps::Setup};
 use kedge_support::{
@@ -33,7 +33,7 @@ use serde_json::{Value, json};
 use self::output::Manager;
 use super::{
     HostError, adopted::search, command_line::LOG_FILES_DIR_VARIABLE, files::read_optional, node::Node, pod,
-    process::NodeProcess, processes, script, service_user, store::Store,
+    process::NodeProcess, processes, script, service_user, store::{Store, Stored},
 };
 use crate::{
     inventory::Service,
@@ -97,16 +97,16 @@ pub fn collect_local(local: LocalNode, limits: Limits) -> Collection {
 }
 
 pub(super) fn answer(SupportRequest { assignment, limits, pod }: SupportRequest) -> Collection {
-    let (assigned, is_broker) = (assignment.clone(), assignment.node.is_broker());
+    let (assigned, is_new) = (assignment.clone(), assignment.node.is_new());
     let mut found = match within(limits.step, move || Found::of_assignment(&assigned, pod)) {
         Ok(found) => found,
         Err(error) => return Collection::missing("everything", format!("reading the node's directory: {error}")),
     };
     if assignment.host.service != Service::Pod {
-        match within(limits.step, move || Node::open(assignment)?.inspect()) {
+        match within(limits.step, move || Node::open(for_latest_run(assignment)?)?.inspect()) {
             Ok(Ok(status)) => {
                 found.state["run"] = json!(status);
-                found.is_only_planned = !is_broker && status.intent.is_none();
+                found.is_only_planned = is_new && status.intent.is_none();
                 // A node that is starting has not locked its log directories yet.
                 if let (None, Process::Running(_, id)) = (&found.process, status.process) {
                     found.take_process(NodeProcess::find(&[id.pid]));
@@ -117,6 +117,20 @@ pub(super) fn answer(SupportRequest { assignment, limits, pod }: SupportRequest)
         }
     }
     found.collect(limits)
+}
+
+/// A rolling operation is later than any migration whose state is still on the host.
+fn for_latest_run(assignment: Assignment) -> Result<Assignment, HostError> {
+    Ok(match Store::open(&assignment)?.read_latest()?.and_then(|stored| stored.rolling) {
+        Some(record) => Assignment {
+            plan_id: record.procedure.id.clone(),
+            node: record.procedure.nodes.get(&assignment.node_id).cloned().unwrap_or_default(),
+            rolling: Some(Box::new(record.procedure)),
+            settings: Default::default(),
+            ..assignment
+        },
+        None => assignment,
+    })
 }
 
 pub(crate) fn gather_pod_view(view: PodView) -> Gathered {
@@ -152,7 +166,7 @@ impl Found {
         let mut found = Found::default();
         let (node_dir, files_dir) = (assignment.node_dir(), assignment.files_dir());
         found.node.other_files =
-            [MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE].map(|name| (name, files_dir.join(name))).into();
+            [MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE].map(|name| (name, files_dir.join(name))).into();
         if let Some(view) = pod {
             found.gathered = gather_pod_view(view);
             let saved = recorded(&node_dir.join(LAUNCH_FILE), "").and_then(|it| serde_json::from_value(it).ok());
@@ -165,8 +179,9 @@ impl Found {
             Service::Docker { container, .. } => Some(Manager::Docker(container.clone())),
             Service::Hook { .. } | Service::Pod => None,
         };
-        let stored = Store::open(assignment).and_then(|store| store.read());
-        let stored = found.gathered.or_miss("the state of the run", stored).unwrap_or_default();
+        let stored = Store::open(assignment).and_then(|store| Ok((store.read_migration()?, store.read_latest()?)));
+        let (stored, latest) = found.gathered.or_miss("the state of the run", stored).unwrap_or_default();
+        let stored = stored.unwrap_or_default();
         if !stored.journal.is_empty() {
             found.gathered.add("journal.json", node_dir.display(), Content::Json(json!(stored.journal)));
         }
@@ -182,6 +197,12 @@ impl Found {
         } else if found.launch.is_none() && assignment.node.is_broker() && !assignment.host.service.has_images() {
             found.node.file = Some(assignment.node.broker_file.clone().into());
             found.node.log_files_dir = Some(assignment.host.kafka_home.join("logs"));
+        }
+        if let Some(Stored { rolling: Some(record), journal, launch, .. }) = latest {
+            // Its record also has the node's former settings and command line, which stay on the host.
+            let operation = json!({"operation": record.procedure.rolling, "journal": journal});
+            found.gathered.add("rolling.json", node_dir.display(), Content::Json(operation));
+            found.take_original(launch.filter(|_| found.launch.is_none()));
         }
         found.take_process(find_process(|process| search::is_broker(process, assignment)));
         if found.process.is_none() {

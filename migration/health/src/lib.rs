@@ -4,9 +4,9 @@
 //!
 //! - [`facts`] and [`quorum`]: the answers. `kedge safe-to-restart` reads the quorum into the same types.
 //! - [`cluster`]: matches answers to nodes, and decides which nodes are up and who is in control.
-//! - [`partitions`]: sorts the partitions by what is wrong with them.
+//! - [`partitions`]: sorts the partitions by what is wrong with them. [`handover`] sorts the voters by their programs.
 //! - [`problems`]: one rule for each kind of problem, with its cause and the next command.
-//! - [`status`]: the result, which is also the JSON document. [`text`] and [`page`] present it, with the words of `lines`.
+//! - [`status`]: the result, which is also the JSON document. [`text`] and [`page`] present it, with the words of `lines` and `names`.
 //!
 //! # An unknown state is never healthy
 //!
@@ -16,7 +16,9 @@
 
 pub mod cluster;
 pub mod facts;
+pub mod handover;
 mod lines;
+mod names;
 pub mod page;
 pub mod partitions;
 pub mod problems;

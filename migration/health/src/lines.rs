@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use kedge_metadata_state::{BrokerId, TimestampMs};
-use kedge_migration::{
-    node_report::{DiskState, Scrub},
-    plural,
-};
+use kedge_metadata_state::TimestampMs;
+use kedge_migration::node_report::{DiskState, Scrub};
 use kedge_report::{
     format::{date_and_time, size, span, thousands},
     view::counted,
@@ -15,26 +12,17 @@ use kedge_report::{
 use crate::{
     cluster::State,
     facts::{Mode, Program},
+    names::named,
     problems::Problem,
     status::{Node, Status, VoterRole},
 };
 
-const IDS_NAMED_MAX: usize = 8;
 const PARTITIONS_NAMED_MAX: usize = 5;
 /// Logs that were scrubbed within this time count as scrubbed together.
 const SAME_SCRUB_MS: i64 = 60_000;
 pub(crate) const DETAILS_SHOWN: usize = 3;
 pub(crate) const COLUMNS: [&str; 8] =
     ["Node", "Broker", "Controller", "Program", "Leaders", "Replicas", "Lag", "Address"];
-
-/// Such as `broker 1` or `brokers 1, 2 and 3`. A long list is cut.
-pub(crate) fn named(plural: &str, ids: &[BrokerId]) -> String {
-    let mut words = Vec::from_iter(ids.iter().take(IDS_NAMED_MAX).map(ToString::to_string));
-    words.extend((ids.len() > IDS_NAMED_MAX).then(|| format!("{} more", thousands(ids.len() - IDS_NAMED_MAX))));
-    let last = words.pop().unwrap_or_default();
-    let list = if words.is_empty() { last } else { format!("{} and {last}", words.join(", ")) };
-    format!("{} {list}", plural::noun(ids.len(), plural))
-}
 
 /// The first partitions of a problem. None if it names none.
 pub(crate) fn partitions_of(problem: &Problem) -> Option<String> {

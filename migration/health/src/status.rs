@@ -14,6 +14,7 @@ use serde::Serialize;
 use crate::{
     cluster::{Cluster, Member, State},
     facts::{Facts, Mode, Program},
+    handover::Handover,
     partitions::Sorted,
     problems::{self, Health, Problem},
 };
@@ -135,16 +136,6 @@ pub struct Migration {
     /// The active controller has reported it.
     pub is_current: bool,
     pub mirror_lag: Option<i64>,
-}
-
-/// The voters of a quorum that is being handed over to Apache Kafka, or taken back.
-#[derive(Clone, Debug, Serialize)]
-pub struct Handover {
-    pub led_by: Option<Program>,
-    pub apache_voters: Vec<BrokerId>,
-    pub kedge_voters: Vec<BrokerId>,
-    /// Those Kedge voters that are passive or released.
-    pub passive_voters: Vec<BrokerId>,
 }
 
 impl Status {
@@ -287,21 +278,5 @@ impl Partitions {
             under_min_isr: sorted.without_minimum.is_empty().then_some(sorted.under_min_isr.count),
             under_replicated: sorted.under_min_isr.count + sorted.stalled.count + sorted.under_replicated.count,
         }
-    }
-}
-
-impl Handover {
-    /// None if all voters that answer run the same program, and none is passive.
-    pub(crate) fn of(cluster: &Cluster<'_>) -> Option<Handover> {
-        let program = |id: &BrokerId| Some(cluster.controllers.get(id)?.facts?.program);
-        let running = |wanted| Vec::from_iter(cluster.voters.iter().copied().filter(|id| program(id) == Some(wanted)));
-        let handover = Handover {
-            led_by: cluster.leader().and_then(|id| program(&id)),
-            apache_voters: running(Program::ApacheKafka),
-            kedge_voters: running(Program::Kedge),
-            passive_voters: cluster.voters.iter().copied().filter(|id| cluster.controllers[id].is_passive()).collect(),
-        };
-        let is_mixed = !handover.apache_voters.is_empty() && !handover.kedge_voters.is_empty();
-        (is_mixed || !handover.passive_voters.is_empty()).then_some(handover)
     }
 }

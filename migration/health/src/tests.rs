@@ -181,6 +181,11 @@ fn stale_metadata_does_not_hide_an_outage() {
     assert_eq!(judged(&lost_leader()), (Health::Critical, kinds.into()));
     assert_eq!(Vec::from_iter(status.problems.iter().map(|it| it.partition_count)), [0, 0, 2, 4]);
     assert!(status.problems[0].command.starts_with("kedge handover take"));
+    let mut facts = lost_leader();
+    report(&mut facts, 2).min_insync_replicas = 3;
+    let status = Status::of(&facts);
+    assert!(status.problems.iter().any(|it| it.kind == Kind::UnderMinIsr));
+    assert!(!status.to_json().contains("kedge topics"), "it would hang");
 }
 
 #[test]

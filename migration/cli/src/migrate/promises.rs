@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use kedge_admin::safe_to_restart::verdict;
 use kedge_health::{
     facts::{Facts, NodeFacts, PartitionFacts, Role},
+    handover::Handover,
     problems::Health,
-    status::{Handover, Status},
+    status::Status,
 };
 use kedge_metadata_state::{
     history::{HistoryEntry, Issuer, Verification},

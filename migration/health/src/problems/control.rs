@@ -8,9 +8,9 @@ use super::{Health, Kind, Problem, Scene, capitalized, sentence};
 use crate::{
     cluster::{State, in_state},
     facts::{FailureKind, Mode, Program},
-    lines::named,
+    handover::Handover,
+    names::named,
     quorum::majority,
-    status::Handover,
 };
 
 /// A node that lacks more metadata records than this is behind.

@@ -174,7 +174,7 @@ fn agreeing<'a>(count: usize, one: &'a str, several: &'a str) -> &'a str {
 
 /// Such as `Brokers 1 and 2 are down.`
 fn sentence(plural: &str, ids: &[BrokerId], one: &str, several: &str) -> String {
-    let text = format!("{} {}.", crate::lines::named(plural, ids), agreeing(ids.len(), one, several));
+    let text = format!("{} {}.", crate::names::named(plural, ids), agreeing(ids.len(), one, several));
     capitalized(&text)
 }
 

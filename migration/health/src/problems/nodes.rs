@@ -9,7 +9,7 @@ use super::{Health, Kind, Problem, Scene, agreeing, sentence};
 use crate::{
     cluster::{Member, State, in_state},
     facts::{Failure, FailureKind, Role},
-    lines::named,
+    names::named,
     partitions::Sorted,
     quorum::majority,
 };

@@ -6,7 +6,7 @@ use super::{Health, Kind, Problem, Scene, count_sentence, nodes::PERMISSIONS, se
 use crate::{
     cluster::State,
     facts::{FailureKind, Question},
-    lines::named,
+    names::named,
     partitions::{Group, Sorted},
 };
 
@@ -38,8 +38,12 @@ fn of_groups(scene: &Scene<'_>, sorted: &Sorted) -> Vec<Problem> {
     const LAGGING: (&str, &str) =
         ("are not in sync", "A broker that has just started catches up by itself. Otherwise, read its log.");
     const UNUSABLE: (&str, &str) = ("cannot be elected", "Check the disks and the log of a broker that runs.");
-    let topics = |filter: &str| scene.commands.on_brokers("topics", &format!("--describe --{filter}-partitions"));
     let watch = || scene.commands.watch();
+    // That tool waits for a controller, and shows only what the metadata says.
+    let topics = |filter: &str| match scene.cluster.active_controller() {
+        Some(_) => scene.commands.on_brokers("topics", &format!("--describe --{filter}-partitions")),
+        None => watch(),
+    };
     let problem = |group: &Group, (kind, severity), (one, several), effect: &str, if_running, command| {
         let ids = Vec::from_iter(group.brokers.iter().copied());
         let (cause, advice) = explain(scene, &ids, if_running);

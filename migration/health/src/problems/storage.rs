@@ -6,7 +6,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_migration::node_report::{BrokerReport, DiskState, Replicas};
 
 use super::{Health, Kind, Problem, Scene, count_sentence, sentence};
-use crate::lines::named;
+use crate::names::named;
 
 pub(super) fn find(scene: &Scene<'_>) -> Vec<Problem> {
     let single = [unrepaired, repairing, offline_replicas, metadata_files];

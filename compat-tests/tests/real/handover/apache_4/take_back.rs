@@ -46,11 +46,10 @@ fn writes_resume_within_a_minute_and_the_handover_can_be_completed() {
             process.pause()
         }
         let began = Instant::now();
-        // The other brokers' metadata still has this one as a leader and in every ISR.
+        // The other brokers' metadata still has this one in every ISR.
         let status = journey.status().json();
-        assert_eq!(kinds(&status)[..3], ["no-quorum-leader", "broker-down", "silent-leaders"], "{status}");
+        assert_eq!(kinds(&status)[..2], ["no-quorum-leader", "broker-down"], "{status}");
         assert!(status["problems"][0]["nodes"] == json!([apache_id]) && kinds(&status).contains(&"stalled-writes"));
-        println!("{}", journey.status().run().stdout);
         journey.wait_for_take_back(apache_id, round);
         let leaderless = began.elapsed();
         journey.load.wait_for_more(100, SOON);

@@ -246,7 +246,8 @@ pub fn main(command: &RollingCommand) -> ExitCode {
         settings.new_values = if settings.options.direction == Direction::Back { BTreeMap::new() } else { values };
         change
     });
-    let procedure = |settings: &Settings| driver::rolling_procedure(settings, &change.map_err(failed)?, args.options.cluster_id());
+    let procedure =
+        |settings: &Settings| driver::rolling_procedure(settings, &change.map_err(failed)?, args.options.cluster_id());
     run::execute(&args.options, &steps, &settings, procedure).code().into()
 }
 

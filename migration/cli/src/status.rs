@@ -21,13 +21,12 @@ use kedge_health::{
     text,
 };
 use kedge_net::clock::SystemClock;
+use kedge_plan::procedure::Node;
 use kedge_report::{exit_code::Exit, view};
+use kedge_run::directory::Directory;
 use tokio::time::sleep;
 
-use crate::{
-    migrate::run::read_plan,
-    output::{self, CLEAR, print_json},
-};
+use crate::output::{self, CLEAR, print_json};
 
 /// The pause between two rounds of `--watch`.
 const WATCH_PAUSE: Duration = Duration::from_secs(2);
@@ -41,7 +40,7 @@ pub struct ClusterArgs {
     /// KRaft controllers to connect to, separated by commas. Needed only if the brokers do not name them.
     #[arg(long, value_name = "HOST:PORT")]
     pub bootstrap_controller: Option<String>,
-    /// The directory of a plan, which has the nodes' addresses and the files to log in.
+    /// The directory of a plan or of an inventory, which has the nodes' addresses. A plan also names the files to log in.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["bootstrap_server", "bootstrap_controller"])]
     pub plan: Option<PathBuf>,
     /// The ZooKeeper of Apache Kafka brokers, as this host reaches it [default: a broker's zookeeper.connect].
@@ -120,23 +119,36 @@ impl ClusterArgs {
     }
 
     fn of_plan(&self, dir: &Path) -> Result<(Given, LoginArgs, Option<ZooKeeperAccess>), ToolError> {
-        let plan = read_plan(dir)?;
-        let seed = |id, address: &str| Seed { id: Some(id), address: address.to_owned() };
+        let directory = Directory::read(dir)?;
+        let plan = directory.procedure();
+        // The operator removes a node from the inventory when it leaves the cluster.
+        let seeds = |listed: &[String], address_of: fn(&Node) -> &Option<String>| {
+            let nodes =
+                plan.nodes.iter().filter(|(id, _)| listed.is_empty() && directory.survey.nodes.contains_key(id));
+            let planned =
+                nodes.filter_map(|(id, node)| Some(Seed { id: Some(*id), address: address_of(node).clone()? }));
+            planned.chain(listed.iter().cloned().map(Seed::from)).collect()
+        };
         let given = Given {
             cluster_id: Some(plan.cluster_id.clone()),
-            brokers: plan
-                .nodes
-                .iter()
-                .filter_map(|(id, node)| Some(seed(*id, node.broker_address.as_ref()?)))
-                .collect(),
-            controllers: plan.voters().map(|(id, address)| seed(id, address)).collect(),
+            brokers: seeds(&directory.brokers, |node| &node.broker_address),
+            controllers: seeds(&directory.controllers, |node| &node.voter_address),
+            expects_quorum: !directory.controllers.is_empty(),
             ..Given::default()
         };
-        let logins = kedge_run::driver::logins(&self.logins, dir, &plan);
+        let logins = kedge_run::driver::logins(&self.logins, dir, plan);
         // The broker's old file may be gone after the migration, when nothing needs its ZooKeeper settings any more.
         let from = plan.paths.from.as_deref().map(Path::new).filter(|file| file.exists()).map(Path::to_owned);
         let keys = kedge_client::tool::read_client_keys(from.or(logins.command_config()).as_deref())?;
-        Ok((given, logins, Some(ZooKeeperAccess { connect: Some(plan.zookeeper), keys, jvm_options: jvm_options() })))
+        Ok((
+            given,
+            logins,
+            Some(ZooKeeperAccess {
+                connect: Some(plan.zookeeper.clone()).filter(|it| !it.is_empty()),
+                keys,
+                jvm_options: jvm_options(),
+            }),
+        ))
     }
 }
 

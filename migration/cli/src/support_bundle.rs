@@ -91,8 +91,11 @@ fn run(args: &SupportBundleArgs, version: &str, out: &mut impl Write) -> Result<
     let limits = Limits { step: Duration::from_secs(args.timeout.into()), log_bytes: usize::from(args.log_mb) << 20 };
 
     let mut own = Gathered::default();
-    let plan =
-        args.cluster.plan.as_deref().and_then(|dir| Some((dir, own.or_miss("the hosts of the plan", Directory::read(dir))?)));
+    let plan = args
+        .cluster
+        .plan
+        .as_deref()
+        .and_then(|dir| Some((dir, own.or_miss("the hosts of the plan", Directory::read(dir))?)));
     let logins = plan.as_ref().map_or_else(
         || args.cluster.logins.clone(),
         |(dir, it)| kedge_run::driver::logins(&args.cluster.logins, dir, it.procedure()),

@@ -75,7 +75,7 @@ enum Advice<'a> {
 impl StatusArgs {
     async fn resolve(&self) -> Result<Places, ToolError> {
         if let Some(dir) = &self.plan {
-            let plan = super::run::read_plan(dir)?;
+            let plan = kedge_run::directory::read_plan(dir)?;
             let mut places = Places::read(None, &kedge_run::driver::logins(&self.places.logins, dir, &plan))?;
             places.controllers = plan.voters().map(|(_, address)| address.to_owned()).collect();
             return Ok(places);

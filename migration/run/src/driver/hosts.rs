@@ -81,11 +81,7 @@ pub(crate) fn assignments(
             node,
             host,
             setups: procedure.setups(node_id).collect(),
-            settings: file
-                .iter()
-                .map(|(key, value)| (key.to_owned(), value.to_owned()))
-                
-                .collect(),
+            settings: file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
             secret_file: secret.map(|text| (planned_secret.clone(), text)),
         };
         assignments.insert(node_id, assignment);

@@ -32,8 +32,15 @@ use serde_json::{Value, json};
 
 use self::output::Manager;
 use super::{
-    HostError, adopted::search, command_line::LOG_FILES_DIR_VARIABLE, files::read_optional, node::Node, pod,
-    process::NodeProcess, processes, script, service_user, store::{Store, Stored},
+    HostError,
+    adopted::search,
+    command_line::LOG_FILES_DIR_VARIABLE,
+    files::read_optional,
+    node::Node,
+    pod,
+    process::NodeProcess,
+    processes, script, service_user,
+    store::{Store, Stored},
 };
 use crate::{
     inventory::Service,
@@ -165,8 +172,9 @@ impl Found {
     fn of_assignment(assignment: &Assignment, pod: Option<PodView>) -> Found {
         let mut found = Found::default();
         let (node_dir, files_dir) = (assignment.node_dir(), assignment.files_dir());
-        found.node.other_files =
-            [MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE].map(|name| (name, files_dir.join(name))).into();
+        found.node.other_files = [MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE]
+            .map(|name| (name, files_dir.join(name)))
+            .into();
         if let Some(view) = pod {
             found.gathered = gather_pod_view(view);
             let saved = recorded(&node_dir.join(LAUNCH_FILE), "").and_then(|it| serde_json::from_value(it).ok());

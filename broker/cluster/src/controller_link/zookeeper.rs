@@ -299,7 +299,7 @@ impl ZooKeeperLink {
 
     /// Waits until this broker's image has what a request names as its controller has it.
     async fn agree_with_controller(&self, context: &RequestContext, request: &Bytes) {
-        let Ok(named) = RequestSubjects::by(context, request) else { return };
+        let Ok(Some(named)) = RequestSubjects::by(context.api_key, context.api_version, request) else { return };
         let mut images = self.config.image.subscribe();
         loop {
             // Its own view first: it is never ahead of the controller's.

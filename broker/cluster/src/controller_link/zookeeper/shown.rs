@@ -9,7 +9,7 @@ use kedge_metadata_state::{
     image::{ConfigMap, ConfigResource, TopicImage},
     records::UserScramCredentialRecord,
 };
-use kedge_net::{context::RequestContext, decode_budget};
+use kedge_net::decode_budget;
 use kedge_protocol::{
     ApiKey, Message,
     messages::{
@@ -40,12 +40,15 @@ pub(super) struct Shown {
 }
 
 impl RequestSubjects {
-    /// What a request names.
-    pub(super) fn by(context: &RequestContext, request: &Bytes) -> Result<RequestSubjects, DecodeError> {
-        let api_version = context.api_version;
-        let input = &mut decode_budget::for_request(context.api_key, Decoder::new(request.clone()));
+    /// What a request names. None if its API is not listed here, which a test rules out for those that the controller serves.
+    pub(super) fn by(
+        api_key: ApiKey,
+        api_version: i16,
+        request: &Bytes,
+    ) -> Result<Option<RequestSubjects>, DecodeError> {
+        let input = &mut decode_budget::for_request(api_key, Decoder::new(request.clone()));
         let mut named = RequestSubjects::default();
-        match context.api_key {
+        match api_key {
             ApiKey::CREATE_TOPICS => {
                 let request = CreateTopicsRequest::decode(api_version, input)?;
                 named.topics = request.topics.into_iter().map(|topic| topic.name).collect();
@@ -78,9 +81,13 @@ impl RequestSubjects {
                 named.scram_users =
                     deleted.chain(request.upsertions.into_iter().map(|it| (it.name, it.mechanism))).collect();
             }
-            _ => {}
+            // These change nothing that a client reads from a broker.
+            ApiKey::LIST_PARTITION_REASSIGNMENTS | ApiKey::ALLOCATE_PRODUCER_IDS => {}
+            // The link writes configs itself, and waits with `Self::configs`.
+            ApiKey::ALTER_CONFIGS | ApiKey::INCREMENTAL_ALTER_CONFIGS => {}
+            _ => return Ok(None),
         }
-        Ok(named)
+        Ok(Some(named))
     }
 
     pub(super) fn configs(configs: Vec<ConfigResource>) -> RequestSubjects {

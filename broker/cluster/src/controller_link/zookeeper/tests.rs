@@ -629,3 +629,16 @@ async fn a_deposed_broker_does_not_wait_for_its_term_once_it_hears_of_another() 
     link.znode.send_replace(named(Some(3000), 4));
     assert_eq!(timeout(Duration::ZERO, is_controller).await, Ok(false));
 }
+
+/// Otherwise the broker that is the controller could answer before its own image shows the change.
+#[tokio::test]
+async fn every_api_of_the_controller_says_what_it_changes() {
+    let cluster = start_cluster().await;
+    let apis = &cluster.brokers[0].link.config.controller_apis;
+    let is_unlisted = |key: &ApiKey| matches!(RequestSubjects::by(*key, 0, &Bytes::new()), Ok(None));
+    let built_in = ApiTable::new();
+    let served =
+        (0..=i16::MAX).map(ApiKey).filter(|key| apis.serves_any_version(*key) && !built_in.serves_any_version(*key));
+    assert_eq!(served.filter(is_unlisted).collect::<Vec<_>>(), [], "add these to RequestSubjects::by");
+    assert!(apis.serves_any_version(ApiKey::CREATE_TOPICS) && is_unlisted(&ApiKey::FETCH));
+}

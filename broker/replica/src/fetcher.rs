@@ -307,8 +307,13 @@ impl Fetcher {
                 Err(error) => {
                     connection = None;
                     ReplicaMetrics::add(&self.shared.context.metrics.failed_replica_fetches, 1);
-                    if failures == 0 {
-                        warn!(leader = self.leader, %error, "cannot fetch from the leader");
+                    match (failures, self.shared.context.image().cluster.brokers.contains_key(&self.leader)) {
+                        (0, true) => warn!(leader = self.leader, %error, "cannot fetch from the leader"),
+                        // In ZooKeeper mode, a broker that restarts has no registration meanwhile.
+                        (0, false) => {
+                            info!(leader = self.leader, "the leader is not registered; waiting for it or for a new one")
+                        }
+                        _ => {}
                     }
                     // New metadata, such as another leader, ends the wait.
                     let longest = self.shared.config.replica_fetch_backoff;
@@ -489,9 +494,10 @@ impl Fetcher {
     async fn connect(&self) -> Result<LeaderConnection, ClientError> {
         let config = &self.shared.config;
         let image = self.shared.context.image();
-        let registration = image.cluster.brokers.get(&self.leader);
-        let endpoint = registration.and_then(|leader| leader.listener(&config.inter_broker_listener_name));
-        let Some(endpoint) = endpoint else {
+        let Some(registration) = image.cluster.brokers.get(&self.leader) else {
+            return Err(ClientError::Protocol(format!("broker {} is not registered", self.leader)));
+        };
+        let Some(endpoint) = registration.listener(&config.inter_broker_listener_name) else {
             let problem = format!("broker {} has no listener {}", self.leader, config.inter_broker_listener_name);
             return Err(ClientError::Protocol(problem));
         };

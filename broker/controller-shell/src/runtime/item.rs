@@ -2,7 +2,7 @@
 
 use std::sync::{
     Arc,
-    atomic::{AtomicUsize, Ordering},
+    atomic::{AtomicBool, AtomicUsize, Ordering},
 };
 
 use kedge_controller::{Context, Decision, DecisionUnit, Subject};
@@ -203,6 +203,7 @@ pub struct ControllerHandle {
     active: watch::Receiver<Option<i32>>,
     refused_registrations: Arc<RefusedRegistrations>,
     pub(super) waiting_partitions: Arc<AtomicUsize>,
+    pub(super) is_node_stopping: Arc<AtomicBool>,
     /// Only a store with a log can commit a NoOpRecord.
     has_log: bool,
 }
@@ -221,8 +222,21 @@ impl ControllerHandle {
         store: &dyn MetadataStore,
     ) -> ControllerHandle {
         let has_log = no_op_unit().records.iter().all(|record| store.can_hold(record) != Held::No);
-        let (refused_registrations, waiting_partitions) = Default::default();
-        ControllerHandle { queue, control, active, refused_registrations, waiting_partitions, has_log }
+        let (refused_registrations, waiting_partitions, is_node_stopping) = Default::default();
+        ControllerHandle {
+            queue,
+            control,
+            active,
+            refused_registrations,
+            waiting_partitions,
+            is_node_stopping,
+            has_log,
+        }
+    }
+
+    /// Says that the node is about to close the store, so that the end of the term is not logged as a fault.
+    pub fn expect_stop(&self) {
+        self.is_node_stopping.store(true, Ordering::Relaxed);
     }
 
     /// Why brokers that keep trying to register are refused.

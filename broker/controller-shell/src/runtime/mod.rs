@@ -71,7 +71,7 @@ mod timers;
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicUsize, Ordering},
+        atomic::{AtomicBool, AtomicUsize, Ordering},
     },
     time::Duration,
 };
@@ -188,7 +188,8 @@ pub fn start(config: ControllerConfig) -> ControllerHandle {
     let (active, active_seen) = watch::channel(None);
     let handle = ControllerHandle::new(sender, control_sender, active_seen, &*config.store);
     let waiting_partitions = handle.waiting_partitions.clone();
-    tokio::spawn(Runtime { config, queue, control, active, waiting_partitions }.run());
+    let is_node_stopping = handle.is_node_stopping.clone();
+    tokio::spawn(Runtime { config, queue, control, active, waiting_partitions, is_node_stopping }.run());
     handle
 }
 
@@ -200,6 +201,7 @@ struct Runtime {
     active: watch::Sender<Option<i32>>,
     /// See [`ControllerHandle::waiting_partitions`].
     waiting_partitions: Arc<AtomicUsize>,
+    is_node_stopping: Arc<AtomicBool>,
 }
 
 /// A term in progress.
@@ -244,6 +246,9 @@ impl Runtime {
             info!(node_id = self.config.node_id, controller_epoch = term.controller_epoch, "[Controller] active");
             match self.run_term(term).await {
                 End::NodeStops => return,
+                End::Lost(_) if self.is_node_stopping.load(Ordering::Relaxed) => {
+                    info!(node_id = self.config.node_id, "[Controller] resigned, because it is stopping");
+                }
                 End::Lost(reason) => warn!(node_id = self.config.node_id, reason, "[Controller] no longer active"),
             }
             tokio::time::sleep(RETRY_BACKOFF).await;

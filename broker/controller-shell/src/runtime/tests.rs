@@ -646,3 +646,20 @@ async fn a_change_without_records_is_acknowledged_only_if_the_quorum_still_commi
     assert!(world.handle.image().await.is_ok(), "a read commits nothing");
     assert_eq!(world.handle.change(|_| Decision::unchanged(())).await, Err(ControllerError::Unknown));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_end_of_a_term_is_a_warning_unless_the_node_stops() {
+    for is_stopping in [false, true] {
+        let lines = LinesForTest::default();
+        let _guard = lines.capture();
+        let world = world(ZkMigrationState::PreMigration).await;
+        if is_stopping {
+            world.handle.expect_stop();
+        }
+        world.log.state.lock().fail_at_entry = Some(1);
+        assert_eq!(world.handle.commit_batches(1, copy()).await, CommitReply::Unknown);
+        tokio::time::sleep(RETRY_BACKOFF / 2).await;
+        let logged = ["no longer active", "because it is stopping"].map(|words| lines.text().contains(words));
+        assert_eq!(logged, [!is_stopping, is_stopping], "{}", lines.text());
+    }
+}

@@ -92,6 +92,7 @@ pub(crate) async fn metadata_log_failed(mut controller: CurrentController) -> St
 impl RunningController {
     /// Nothing writes to the metadata log after this returns.
     pub(crate) async fn stop(self) {
+        self.parts.handle.expect_stop();
         self.listener.stop(LISTENER_GRACE).await;
         self.tasks.iter().for_each(JoinHandle::abort);
         self.parts.raft.shutdown().await;

@@ -153,6 +153,7 @@ impl ZooKeeperParts {
     /// Closes the sessions, so that the ephemeral registration is deleted now instead of at session expiry. The broker's voter stops last.
     pub(crate) async fn stop(self) {
         self.tasks.iter().for_each(JoinHandle::abort);
+        self.controller.expect_stop();
         self.sessions.close().await;
         self.added_controller.shut_down().await;
     }

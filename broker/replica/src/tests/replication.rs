@@ -352,3 +352,22 @@ async fn a_partition_that_is_added_or_ends_a_backoff_does_not_wait_for_an_idle_f
         leader.append(id(partition_id), batch(&["value"]), -1, AppendOrigin::Client, TIMEOUT).await.unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_leader_without_a_registration_is_not_said_to_lack_a_listener() {
+    let lines = kedge_net::lines_for_test::LinesForTest::default();
+    let _guard = lines.capture();
+    let follower = TestBroker::start(2);
+    follower.manager.start_background();
+    follower.learn([
+        registered(2, 12, 0, false),
+        topic(TOPIC),
+        with_replicas(&[1, 2], state(id(0), 1, 5, &[1, 2], 11)),
+    ]);
+    until(|| lines.text().contains("fetcher: ")).await;
+    assert!(
+        lines.text().contains("the leader is not registered") && !lines.text().contains("WARN"),
+        "{}",
+        lines.text()
+    );
+}

@@ -17,7 +17,7 @@ use kedge_plan::{
     procedure::Procedure,
     rolling::{self, Change, Choice},
     state::{Direction, Process},
-    steps::{Phase, Setup, StepName, Target},
+    steps::{Phase, StepName, Target},
     world::{Failure, World as _},
 };
 

@@ -60,9 +60,11 @@ def build(name, version, home, script, *instructions):
     libraries = succeed(
         "ldd", JAVA_HOME / "bin/java", *JAVA_HOME.glob("lib/server/libjvm.so"), JAVA_HOME / "lib/libzip.so"
     )
-    for path in {word for word in libraries.split() if word.startswith("/lib")}:
-        (root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(path, root / path[1:])
+    for path in {Path(word) for word in libraries.split() if word[0] == "/" and not word.startswith(str(JAVA_HOME))}:
+        # The image has no ld.so.conf, which may have led to another compiler's libraries.
+        target = root / (path.relative_to("/") if path.name.startswith("ld-") else f"lib/{path.name}")
+        target.parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy(path, target)
     for directory in ("bin", "tmp", "etc/kafka", "var/lib/kafka/data", "opt/bitnami/kafka/config"):
         (root / directory).mkdir(parents=True, exist_ok=True)
         (root / directory).chmod(0o777 if directory != "bin" else 0o755)
@@ -73,6 +75,29 @@ def build(name, version, home, script, *instructions):
     succeed("tar", "-cf", f"{root}.tar", "-C", root, ".")
     changes = [f"ENV PATH={JAVA_HOME}/bin:/bin", 'CMD ["/bin/sh", "/start"]', *instructions]
     docker("import", *(f"--change={change}" for change in changes), f"{root}.tar", name)
+
+
+def with_binary(image, binary, name):
+    """Kedge's image with another binary."""
+    container = docker("create", image)
+    docker("cp", "--follow-link", binary, f"{container}:/usr/bin/kedge")
+    docker("commit", container, name)
+    docker("rm", container)
+
+
+def killing(before="-", after="-"):
+    """An environment whose `docker` kills its process group at a call that matches one of these shell patterns."""
+    script = DIRECTORY / "killing/docker"
+    script.parent.mkdir(exist_ok=True)
+    lines = [
+        "#!/bin/sh",
+        f'case "$*" in {before}) kill -KILL 0; esac',
+        f'{shutil.which("docker")} "$@" || exit',
+        f'case "$*" in {after}) kill -KILL 0; esac',
+    ]
+    script.write_text("\n".join([*lines, ""]))
+    script.chmod(0o755)
+    return os.environ | {"PATH": f"{script.parent}:{os.environ['PATH']}"}
 
 
 def build_images():

@@ -121,6 +121,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         (Request::EnterEnvironment(job), _) => service_user::enter_environment(job).map(json),
         (Request::Detach(detached), _) => service_user::detach(&detached).map(json),
         (Request::Capture(capture), _) => docker::capture::in_container(&capture).map(json),
+        (Request::Examine(pid), _) => docker::capture::examine_in_container(pid).map(json),
         (Request::Perform(job), _) => perform(&job).map(json).map_err(|error| HostError::Refused(error.0)),
         (Request::InPod(task), _) => pod::perform(*task).map(json),
         (Request::ForwardSignal, _) => pod::forward_signal().map(json),

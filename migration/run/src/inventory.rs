@@ -7,7 +7,11 @@ use std::{
 
 use kedge_config::{Properties, kraft::property_line};
 use kedge_metadata_state::BrokerId;
-use kedge_plan::{procedure::Procedure, routes::Route, steps::Setup};
+use kedge_plan::{
+    procedure::Procedure,
+    routes::Route,
+    steps::{Setup, Target},
+};
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
 
@@ -56,6 +60,7 @@ pub enum Service {
     },
     Docker {
         container: String,
+        /// Empty if a rolling operation has none. Some containers can restart without it.
         kedge_image: String,
         /// None if the node does not end on Apache Kafka 4.
         kafka_4_image: Option<String>,
@@ -258,6 +263,7 @@ impl NodeKeys<'_> {
 
     fn service(&self, procedure: &Procedure, id: BrokerId) -> Result<Service, InventoryError> {
         let node = &procedure.nodes[&id];
+        let is_move_to_apache = procedure.is_move() && procedure.target == Target::Apache4;
         Ok(match self.optional_path("hook")? {
             Some(program) => Service::Hook { program: program.into() },
             None if self.get("container").is_empty() || node.is_new() => {
@@ -266,10 +272,11 @@ impl NodeKeys<'_> {
             None if node.keeps_apache_kafka => return Err(InventoryError::NotForDocker),
             None => Service::Docker {
                 container: self.name("container")?,
-                kedge_image: self.image("kedge.image")?,
-                kafka_4_image: procedure
-                    .setups(id)
-                    .any(|it| it == Setup::Apache4)
+                kedge_image: match self.get("kedge.image") {
+                    "" if procedure.rolling.is_some() => String::new(),
+                    _ => self.image("kedge.image")?,
+                },
+                kafka_4_image: (procedure.setups(id).any(|it| it == Setup::Apache4) || is_move_to_apache)
                     .then(|| self.image("kafka4.image"))
                     .transpose()?,
             },

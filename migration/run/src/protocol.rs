@@ -140,6 +140,8 @@ pub enum Request {
     Detach(Box<Detached>),
     /// To a copy that enters the file system of a broker's container.
     Capture(Box<Capture>),
+    /// To such a copy too, with the node's process as the host sees it.
+    Examine(u32),
     /// The only request of `kedge support-bundle`. It changes nothing, and its response is redacted.
     Support(Box<SupportRequest>),
 }
@@ -162,6 +164,13 @@ pub struct PodView {
     pub logs: Vec<(String, String, Tail)>,
     /// What is missing, and why.
     pub gaps: Vec<(String, String)>,
+}
+
+/// A node in a container, with the paths that it has there.
+#[derive(Serialize, Deserialize)]
+pub struct Examined {
+    pub launch: Launch,
+    pub apache_version: Option<(u8, u8)>,
 }
 
 #[derive(Serialize, Deserialize)]

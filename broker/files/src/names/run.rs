@@ -38,6 +38,7 @@ names! { ON_HOST:
     LOG_LEVELS_FILE = "log-levels.properties" in "{}", "The former log levels, for Apache Kafka 4.";
     ORIGINAL_DIR = "original" in "{}/", "In Docker and on Kubernetes: the broker's settings, and copies of the files that they name.";
     CONTAINER_FILE = "container.json" in "{}", "In Docker: the description of the original container.";
+    ROLLING_CONTAINER_FILE = "rolling-container.json" in "{}", "In Docker: the description of a container that a rolling operation has stopped.";
     COMPOSE_FILE = "compose.override.yaml" in "{}", "In Docker: [the override for Compose](run-docker.md#compose).";
     LAUNCH_FILE = "launch.json" in "{}", "On Kubernetes: the user and the environment of the original process.";
     FILES_DIR = "files" in "{}/", "The directory in which the service's user may write.";

@@ -66,7 +66,7 @@ impl Adopted {
         let has_systemd = systemd::is_usable();
         let pids = if has_systemd { systemd::pids_of(unit)? } else { Vec::new() };
         let outside = match NodeProcess::all(&pids)?.is_empty() {
-            true => NodeProcess::all(&processes::all()?)?.into_iter().find(|it| search::is_broker(it, assignment)),
+            true => NodeProcess::all(&processes::all()?)?.into_iter().find(|it| it.is_node_of(assignment)),
             false => None,
         };
         match outside {
@@ -104,7 +104,7 @@ impl Adopted {
             let is_original = |it: &Original| it.file == file && it.overrides == process.command_line.overrides;
             file.as_ref().is_some_and(|file| file.starts_with(self.assignment.files_dir()))
                 || record.original.as_ref().is_some_and(is_original)
-                || search::is_broker(process, &self.assignment)
+                || process.is_node_of(&self.assignment)
         };
         let pids = processes::all()?.into_iter().filter(|pid| !in_unit.contains(pid));
         let nodes = NodeProcess::all(&pids.collect::<Vec<_>>())?.into_iter();

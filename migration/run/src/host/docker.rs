@@ -5,13 +5,15 @@
 //! exists, so its anonymous volumes are in use at every moment, and no `docker volume prune` can take them. No call removes a volume.
 //!
 //! `spec` derives the containers, `compose` the override file, and `engine` calls Docker. `capture` reads the broker's settings, and
-//! `review` refuses what cannot be replaced.
+//! `review` refuses what cannot be replaced. `tasks` runs temporary containers. [`rolling`] is the driver of rolling operations.
 
 pub(super) mod capture;
 mod compose;
 mod engine;
 mod review;
+pub(super) mod rolling;
 mod spec;
+mod tasks;
 
 use std::{
     cell::RefCell,
@@ -19,18 +21,18 @@ use std::{
     fs,
     os::unix::fs::{PermissionsExt as _, chown},
     path::{Path, PathBuf},
-    process::Command,
 };
 
 use kedge_config::host_and_port;
 use kedge_files::names::run::{COMPOSE_FILE, CONTAINER_FILE, FILES_DIR, ORIGINAL_DIR};
-use kedge_plan::{steps::Setup, world::Failure};
-use serde::{Deserialize, Serialize};
+use kedge_plan::steps::Setup;
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use self::{
     engine::docker,
     spec::{Changes, Program, SCRIPT_LABEL, items, text},
+    tasks::Tasks,
 };
 use super::{
     HostError,
@@ -38,17 +40,12 @@ use super::{
     json,
     process::NodeProcess,
     processes, references, refuse, script,
-    service::{Driver, ServiceStatus},
-    service_user,
+    service::{Driver, Image, ServiceStatus},
 };
 use crate::{
-    inventory::{KEDGE_IN_IMAGE, Service},
-    kafka_4_image,
-    protocol::{
-        Assignment, Capture, Captured, JavaNeeds, Job, Launch, Leftovers, Request, ServiceView, Task, TaskOutput,
-        VERSION, parse_response,
-    },
-    tasks::{apache::parse_feature_levels, check::try_to_listen},
+    inventory::Service,
+    protocol::{Assignment, Capture, Captured, Job, Launch, Leftovers, Request, ServiceView, Task, TaskOutput},
+    tasks::check::try_to_listen,
 };
 
 const REPLACED_SUFFIX: &str = "-replaced-by-kedge";
@@ -93,18 +90,56 @@ fn pids_of(container: &Value) -> Result<Vec<u32>, HostError> {
     }
 }
 
-fn refused(failure: impl ToString) -> HostError {
-    HostError::Refused(failure.to_string())
+fn image_of(container: &Value) -> Image {
+    Image { name: text(&container["Config"]["Image"]).to_owned(), id: text(&container["Image"]).to_owned() }
+}
+
+/// The container, Kedge's image, and that of Apache Kafka 4.
+fn service_of(assignment: &Assignment) -> Result<(String, String, Option<String>), HostError> {
+    let Service::Docker { container, kedge_image, kafka_4_image } = assignment.host.service.clone() else {
+        unreachable!("the service has chosen this driver")
+    };
+    match rustix::process::geteuid().is_root() {
+        true => Ok((container, kedge_image, kafka_4_image)),
+        false => refuse("reading a container's broker needs root; set sudo=true in the inventory"),
+    }
+}
+
+fn read_json<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, HostError> {
+    let parsed = read_optional(path)?.map(|text| serde_json::from_str(&text)).transpose();
+    parsed.or_else(|_| refuse(format!("{} is damaged", path.display())))
+}
+
+/// `stopped` is the ID of the container whose node was last told to stop.
+fn status_of(name: &str, stopped: Option<String>) -> Result<ServiceStatus, HostError> {
+    let Some(container) = engine::container(name)? else { return Ok(ServiceStatus::default()) };
+    let pids: Vec<u32> = NodeProcess::all(&pids_of(&container)?)?.iter().map(|node| node.id().pid).collect();
+    // A script may outlive its broker. A broker that is exiting has no command line, but still has its files.
+    let is_stopped = stopped.is_some_and(|id| container["Id"] == id);
+    let is_exiting = || {
+        Ok::<_, HostError>(
+            processes::ProcessInfo::read_all(&pids_of(&container)?)?.iter().any(|it| it.words.is_empty()),
+        )
+    };
+    let is_changing = is_running(&container) && (!is_stopped || is_exiting()?);
+    Ok(ServiceStatus { pids, is_changing, script: script_of(&container), image: Some(image_of(&container)) })
+}
+
+/// The signal goes to the node itself, because the container's first process may be a shell that passes nothing on.
+fn terminate(container: &Value) -> Result<(), HostError> {
+    docker(&["update", "--restart=no", text(&container["Id"])])?;
+    NodeProcess::all(&pids_of(container)?)?.iter().try_for_each(NodeProcess::terminate)
+}
+
+fn start(name: &str) -> Result<(), HostError> {
+    // This ends the pause before an automatic restart.
+    docker(&["stop", name])?;
+    docker(&["start", name]).map(drop)
 }
 
 impl Docker {
     pub(super) fn open(assignment: &Assignment) -> Result<Docker, HostError> {
-        let Service::Docker { container: name, kedge_image, kafka_4_image } = assignment.host.service.clone() else {
-            unreachable!("the service has chosen this driver")
-        };
-        if !rustix::process::geteuid().is_root() {
-            return refuse("reading a container's broker needs root; set sudo=true in the inventory");
-        }
+        let (name, kedge_image, kafka_4_image) = service_of(assignment)?;
         let docker =
             Docker { assignment: assignment.clone(), name, kedge_image, kafka_4_image, captured: RefCell::default() };
         docker.record().map(|_| docker)
@@ -119,9 +154,7 @@ impl Docker {
     }
 
     fn stored_record(&self) -> Result<Option<Record>, HostError> {
-        let path = self.path(CONTAINER_FILE);
-        let parsed = read_optional(&path)?.map(|text| serde_json::from_str(&text)).transpose();
-        parsed.or_else(|_| refuse(format!("{} is damaged", path.display())))
+        read_json(&self.path(CONTAINER_FILE))
     }
 
     /// The stored record, unless the original container runs. A stopped one no longer tells its ports.
@@ -189,27 +222,17 @@ impl Docker {
         Some((spec::host_address(original, broker_port), spec::port_to_publish(original, (&host, port))?))
     }
 
-    /// The name of the original image, unless that now stands for another one.
-    fn original_image(&self, original: &Value) -> Result<Value, HostError> {
-        for name in [&original["Config"]["Image"], &original["Image"]] {
-            if engine::image(text(name))?.is_some_and(|image| image["Id"] == original["Image"]) {
-                return Ok(name.clone());
-            }
-        }
-        refuse(format!("its original image is no longer on the host; pull {} again", original["Config"]["Image"]))
-    }
-
     fn spec_for(&self, record: &Record, script: Option<&Path>, launch: &Launch) -> Result<Value, HostError> {
         let Some(script) = script else {
             let mut spec = spec::original(&record.original);
-            spec["Image"] = self.original_image(&record.original)?;
+            spec["Image"] = engine::by_valid_name(&image_of(&record.original))?.name.into();
             return Ok(spec);
         };
         let is = |setup: Setup| script::path(&self.assignment, setup).as_deref() == Some(script);
         let is_apache = is(Setup::Apache4) || is(Setup::SelfContained);
         let image = self.kafka_4_image.as_ref().filter(|_| is_apache).unwrap_or(&self.kedge_image);
         let dir = self.assignment.node_dir();
-        let program = Program { image, image_variables: &record.image_variables, launch, node_dir: (&dir, &dir) };
+        let program = Program { image, image_variables: &record.image_variables, launch, node_dir: Some((&dir, &dir)) };
         let changes = Changes {
             script,
             published_port: self.port_to_publish(&record.original),
@@ -220,74 +243,12 @@ impl Docker {
         Ok(spec::node(&record.original, &program, &changes))
     }
 
-    /// Runs a command in a temporary container. `dir` is the host's directory that stands for the node's.
-    fn run_in(
-        &self,
-        image: &str,
-        command: &[&str],
-        job: &Job,
-        dir: &Path,
-        input: String,
-    ) -> Result<crate::child::Output, HostError> {
-        let (record, node_dir) = (self.record()?, self.assignment.node_dir());
-        let program = Program {
-            image,
-            image_variables: &record.image_variables,
-            launch: &job.launch,
-            node_dir: (&node_dir, dir),
-        };
-        let own = match image == self.kedge_image {
-            true => script::environment(&self.assignment, &job.launch, Setup::Migration),
-            false => ["JMX_PORT", "KAFKA_JMX_OPTS"].map(|name| (name.to_owned(), String::new())).into(),
-        };
-        let mut spec =
-            spec::task(&record.original, &program, command, own.iter().map(|(name, value)| format!("{name}={value}")));
-        if job.setup >= Setup::KedgeKraft {
-            // ZooKeeper's container may be gone.
-            spec["HostConfig"]["Links"] = Value::Null;
-        }
-        engine::run(&spec, input)
-    }
-
-    fn ask_kafka_4<T>(
-        &self,
-        job: &Job,
-        dir: &Path,
-        ask: impl FnOnce(&kafka_4_image::Shell<'_>, &str) -> Result<T, Failure>,
-    ) -> Result<T, HostError> {
-        let Some(image) = &self.kafka_4_image else { return refuse("the inventory has no kafka4.image") };
-        let shell = |script: &str, arguments: &[&str]| {
-            let output =
-                self.run_in(image, &[&["/bin/sh", "-c", script, "sh"], arguments].concat(), job, dir, String::new());
-            output.map(|output| output.text()).map_err(|error| Failure::Failed(error.to_string()))
-        };
-        ask(&shell, &self.assignment.host.kafka_4_home.to_string_lossy()).map_err(refused)
-    }
-
+    /// `dir` is the host's directory that stands for the node's.
     fn perform_in(&self, job: &Job, dir: &Path) -> Result<TaskOutput, HostError> {
         self.captured.borrow().iter().try_for_each(|it| capture::write_files(it, &self.assignment.node_dir(), dir))?;
-        let request = json(Request::Perform(Box::new(Job { anchor: None, ..job.clone() }))).to_string();
-        let output = self.run_in(&self.kedge_image, &[KEDGE_IN_IMAGE, "migrate", "host"], job, dir, request)?;
-        match output.stdout.lines().find_map(parse_response) {
-            Some(response) => response.map_err(HostError::Refused),
-            None => refuse(format!("kedge.image cannot run Kedge: {}", output.stderr.trim())),
-        }
-    }
-
-    fn check_images(&self, job: &Job, dir: &Path) -> Result<(), HostError> {
-        let original = self.record()?.original;
-        for name in [&self.kedge_image].into_iter().chain(&self.kafka_4_image) {
-            if let Some(path) = spec::hiding_volume(&original, &engine::pulled_image(name)?) {
-                return refuse(format!(
-                    "the image {name} has a volume at {path}, which would hide the container's files there. Mount that path itself"
-                ));
-            }
-        }
-        let version = self.run_in(&self.kedge_image, &[KEDGE_IN_IMAGE, "--version"], job, dir, String::new())?.text();
-        match version.split_whitespace().any(|word| word == VERSION) {
-            true => Ok(()),
-            false => refuse(format!("kedge.image must have Kedge {VERSION}, but its version is: {version}")),
-        }
+        let Record { original, image_variables, .. } = &self.record()?;
+        let (kedge_image, kafka_4_image) = (&self.kedge_image, self.kafka_4_image.as_deref());
+        Tasks { job, container: original, image_variables, dir: Some(dir), kedge_image, kafka_4_image }.perform()
     }
 
     fn check(&self, job: &Job) -> Result<TaskOutput, HostError> {
@@ -310,12 +271,7 @@ impl Docker {
                 .and_then(|()| fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o700)))
                 .map_err(HostError::at(&dir))?;
         }
-        self.check_images(job, &dir)?;
         let mut output = self.perform_in(job, &dir)?;
-        if let Some(image) = &self.kafka_4_image {
-            let version = self.ask_kafka_4(job, &dir, |shell, home| kafka_4_image::check(shell, home, &output.java))?;
-            output.service.notes.push(format!("{image} is Apache Kafka {version}, and its JVM starts."));
-        }
         output.warnings.extend(self.captured.borrow().iter().flat_map(|it| it.warnings.clone()));
         let notes = &mut output.service.notes;
         notes.push("The container is replaced. Its name, host name, volumes, networks and ports stay.".to_owned());
@@ -326,20 +282,9 @@ impl Docker {
 
 impl Driver for Docker {
     fn status(&self) -> Result<ServiceStatus, HostError> {
-        let Some(container) = engine::container(&self.name)? else { return Ok(ServiceStatus::default()) };
-        let pids: Vec<u32> = NodeProcess::all(&pids_of(&container)?)?.iter().map(|node| node.id().pid).collect();
-        // A script may outlive its broker. A broker that is exiting has no command line, but still has its files.
-        let is_stopped = self.stored_record()?.is_some_and(|it| it.stopped.as_deref() == container["Id"].as_str());
-        let is_exiting = || {
-            Ok::<_, HostError>(
-                processes::ProcessInfo::read_all(&pids_of(&container)?)?.iter().any(|it| it.words.is_empty()),
-            )
-        };
-        let is_changing = is_running(&container) && (!is_stopped || is_exiting()?);
-        Ok(ServiceStatus { pids, is_changing, script: script_of(&container) })
+        status_of(&self.name, self.stored_record()?.and_then(|record| record.stopped))
     }
 
-    /// The signal goes to the node itself, because the container's first process may be a shell that passes nothing on.
     fn stop(&self) -> Result<(), HostError> {
         let Some(container) = engine::container(&self.name)? else { return Ok(()) };
         let id = text(&container["Id"]);
@@ -356,8 +301,7 @@ impl Driver for Docker {
             }
             self.write(&Record { stopped: Some(id.to_owned()), ..record })?;
         }
-        docker(&["update", "--restart=no", id])?;
-        NodeProcess::all(&pids_of(&container)?)?.iter().try_for_each(NodeProcess::terminate)
+        terminate(&container)
     }
 
     fn configure(&self, script: Option<&Path>, launch: &Launch) -> Result<(), HostError> {
@@ -369,11 +313,7 @@ impl Driver for Docker {
         let has_node = !self.status()?.pids.is_empty();
         if has_node && present.as_ref().is_some_and(was_stopped) {
             // The operator has started it again, and it stays.
-            let policy = &spec["HostConfig"]["RestartPolicy"];
-            let limit =
-                policy["MaximumRetryCount"].as_u64().filter(|count| *count > 0).map(|count| format!(":{count}"));
-            let name = Some(text(&policy["Name"])).filter(|name| !name.is_empty()).unwrap_or("no");
-            docker(&["update", &format!("--restart={name}{}", limit.unwrap_or_default()), &self.name])?;
+            engine::set_restart_policy(&self.name, &spec)?;
             self.write(&Record { stopped: None, ..record.clone() })?;
         }
         if let Some(old) = present.filter(|it| !has_node && (script_of(it).as_deref() != script || was_stopped(it))) {
@@ -404,9 +344,7 @@ impl Driver for Docker {
     }
 
     fn start(&self, _: &Launch) -> Result<(), HostError> {
-        // This ends the pause before an automatic restart.
-        docker(&["stop", &self.name])?;
-        docker(&["start", &self.name]).map(drop)
+        start(&self.name)
     }
 
     fn view(&self) -> ServiceView {
@@ -419,29 +357,18 @@ impl Driver for Docker {
         let facts = spec::facts(&self.record()?.original);
         let request =
             Request::Capture(Box::new(Capture { pid: process.id().pid, facts, dir: self.path(ORIGINAL_DIR) }));
-        let own = std::env::current_exe().map_err(HostError::at(Path::new("/proc/self/exe")))?;
-        let captured: Captured = service_user::call(Command::new(own), &request)?;
+        let captured: Captured = capture::ask_copy(&request)?;
         Ok(self.captured.borrow_mut().insert(captured).launch.clone())
     }
 
     fn perform(&self, job: Job) -> Result<TaskOutput, HostError> {
-        let dir = self.assignment.node_dir();
-        let text = match job.task {
+        match job.task {
             Task::Check(check) if check.is_going_back => {
-                return self.original_image(&self.record()?.original).map(|_| TaskOutput::default());
+                engine::by_valid_name(&image_of(&self.record()?.original)).map(|_| TaskOutput::default())
             }
-            Task::Check(_) => return self.check(&job),
-            Task::ReadVersion => {
-                self.ask_kafka_4(&job, &dir, |shell, home| kafka_4_image::check(shell, home, &JavaNeeds::default()))?
-            }
-            Task::ListFeatures => {
-                parse_feature_levels(&self.ask_kafka_4(&job, &dir, kafka_4_image::version_mapping)?)
-                    .map_err(refused)?
-                    .join("\n")
-            }
-            _ => return self.perform_in(&job, &dir),
-        };
-        Ok(TaskOutput { text, ..TaskOutput::default() })
+            Task::Check(_) => self.check(&job),
+            _ => self.perform_in(&job, &self.assignment.node_dir()),
+        }
     }
 
     fn boot_warnings(&self, _: &Launch) -> Result<Vec<String>, HostError> {

@@ -38,7 +38,7 @@ impl Driver for Hook {
         let Some((pids, script)) = pids.zip(value("script=")) else {
             return refuse(format!("{} status must print the lines pid= and script=", self.program.display()));
         };
-        Ok(ServiceStatus { pids, is_changing: false, script: (!script.is_empty()).then(|| script.into()) })
+        Ok(ServiceStatus { pids, is_changing: false, script: (!script.is_empty()).then(|| script.into()), image: None })
     }
 
     fn stop(&self) -> Result<(), HostError> {

@@ -17,7 +17,7 @@ use kedge_plan::{
 use super::{
     HostError,
     adopted::Adopted,
-    docker::Docker,
+    docker::{Docker, rolling::RollingContainer},
     files::{anchor, create_dir, read_optional},
     hook::Hook,
     leftovers,
@@ -48,9 +48,7 @@ fn open_driver(assignment: &Assignment) -> Result<Box<dyn Driver>, HostError> {
             Some(adopted) => Box::new(adopted),
             None => Box::new(Systemd::open(unit, Owner::Broker)?),
         },
-        Service::Docker { .. } if assignment.rolling.is_some() => {
-            return refuse("rolling operations are not available for containers");
-        }
+        Service::Docker { .. } if assignment.rolling.is_some() => Box::new(RollingContainer::open(assignment)?),
         Service::Docker { .. } => Box::new(Docker::open(assignment)?),
         Service::Hook { program } => Box::new(Hook { program: program.clone(), node_id: assignment.node_id }),
         Service::Pod => return refuse("a pod has no service of its own"),
@@ -283,7 +281,7 @@ impl Node {
         let setup = self.store.read()?.setup();
         let mut job = Job::new(self.assignment.clone(), self.launch()?, setup, task);
         if self.rolling().is_some() && matches!(job.task, Task::Check(_) | Task::Stage(_)) {
-            job.launch.properties_file = Some(rolling::real_file(&job.launch)?);
+            job.launch.properties_file = rolling::real_file(&job.launch)?;
         }
         if let Task::Check(check) = job.task {
             return self.check(check, job);
@@ -320,8 +318,10 @@ impl Node {
         };
         let notes = std::mem::take(&mut output.service.notes);
         output.service = self.driver.view();
-        if let Some(node) = self.rolling().filter(|_| !check.is_going_back) {
-            node.review(&launch, &mut output.service)?;
+        match self.rolling() {
+            Some(node) if check.is_going_back => node.review_return()?,
+            Some(node) => node.review(&launch, &mut output.service)?,
+            None => {}
         }
         output.service.changed_files.push(self.assignment.node_dir().join(""));
         output.service.notes.extend(notes);

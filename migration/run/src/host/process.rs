@@ -6,7 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_config::{java_agents::all_jvm_options, log4j};
+use kedge_config::{Properties, java_agents::all_jvm_options, log4j};
+use kedge_log::META_PROPERTIES;
 use kedge_plan::state::ProcessId;
 use rustix::{
     fs::OFlags,
@@ -19,10 +20,10 @@ use super::{
     command_line::CommandLine,
     log_levels,
     processes::{self, ProcessInfo},
-    refuse,
+    references, refuse,
     script::has_broker_jar,
 };
-use crate::protocol::{Launch, OutputFile};
+use crate::protocol::{Assignment, Launch, OutputFile};
 
 /// What a start script may run beside the broker, to take its output or to wait. `(sd-pam)` belongs to `PAMName`.
 pub(super) const HELPERS: [&str; 8] = ["(sd-pam)", "cat", "cronolog", "logger", "rotatelogs", "sleep", "tail", "tee"];
@@ -96,6 +97,24 @@ impl NodeProcess {
         Some(processes::link(self.id().pid, "cwd")?.join(self.command_line.file.as_ref()?))
     }
 
+    /// The directories whose locks it holds, as it sees them.
+    pub(super) fn log_dirs(&self) -> impl Iterator<Item = PathBuf> + use<> {
+        let descriptors = std::fs::read_dir(format!("/proc/{}/fd", self.id().pid)).into_iter().flatten().flatten();
+        let locks = descriptors.filter_map(|entry| entry.path().read_link().ok()).filter(|it| it.ends_with(".lock"));
+        locks.map(|lock| kedge_files::parent(&lock).to_owned())
+    }
+
+    /// Whether it holds the lock of one of this node's log directories. Neither its file nor its command line need have its ID.
+    pub(super) fn is_node_of(&self, assignment: &Assignment) -> bool {
+        self.log_dirs().any(|dir| {
+            let path = format!("/proc/{}/root{}/{META_PROPERTIES}", self.id().pid, dir.display());
+            let Ok(file) = Properties::parse(&references::text_of(Path::new(&path))) else { return false };
+            // Before Kafka 2.4, the file has no cluster ID. The check of the host then asks the broker's ZooKeeper.
+            file.get("broker.id").or(file.get("node.id")) == Some(&assignment.node_id.to_string())
+                && file.get("cluster.id").is_none_or(|id| id == assignment.cluster_id)
+        })
+    }
+
     /// None unless its standard output is a file to which it may write.
     pub(super) fn output_file(&self) -> Result<Option<OutputFile>, HostError> {
         let pid = self.id().pid;
@@ -116,11 +135,15 @@ impl NodeProcess {
     }
 
     pub(super) fn launch(&self) -> Result<Launch, HostError> {
-        let pid = self.id().pid;
-        let line = &self.command_line;
-        let Some(file) = line.file.as_ref().filter(|_| !line.reads_environment) else {
+        if self.command_line.file.is_none() || self.command_line.reads_environment {
             return refuse("its process takes its settings from variables, and not only from a properties file");
-        };
+        }
+        self.launch_as_it_is()
+    }
+
+    /// It may have no properties file, or not all settings in it.
+    pub(super) fn launch_as_it_is(&self) -> Result<Launch, HostError> {
+        let (pid, line) = (self.id().pid, &self.command_line);
         let read = |name: &str| processes::read(pid, name)?.ok_or_else(has_ended);
         let facts = read("status")? + &read("limits")?;
         let numbers = |label: &str| -> Vec<u32> {
@@ -150,7 +173,7 @@ impl NodeProcess {
             gid,
             groups,
             open_files_max: second("Max open files")?.into(),
-            properties_file: Some(working_dir.join(file)),
+            properties_file: line.file.as_ref().map(|file| working_dir.join(file)),
             working_dir,
             environment,
             overrides: line.overrides.clone(),

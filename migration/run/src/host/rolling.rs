@@ -7,10 +7,12 @@
 //! process is [`Setup::Other`], which the engine restarts. A kill or a reboot at the wrong moment can thus cost one more
 //! restart, but never makes an old process pass for a new one.
 //!
+//! A container's image is a part of its service. Its driver has [`super::service::Images`], and no program is run on the host.
+//!
 //! The baseline is stored before the first stop, and is not renewed afterwards, so `--back` finds what the node had
 //! before the operation. `programs` chooses what the service starts, and `settings` edits the properties file.
 
-mod programs;
+pub(super) mod programs;
 pub(crate) mod settings;
 
 use std::{
@@ -32,7 +34,7 @@ use super::{
     files::read_optional,
     process::NodeProcess,
     refuse, script,
-    service::{Driver, ServiceStatus},
+    service::{Driver, Image, ServiceStatus},
     store::{Store, Stored},
 };
 use crate::protocol::{Assignment, Check, Job, Launch, ServiceView, Task};
@@ -56,7 +58,9 @@ struct Baseline {
     words: Vec<String>,
     /// The script that its service started, with its text. None if the service had its own command.
     script: Option<(PathBuf, String)>,
-    /// Its properties file, without links.
+    /// That of its container.
+    image: Option<Image>,
+    /// Its properties file, without links. Empty if only its container has the settings, and then no key changes.
     file: PathBuf,
     /// The entries that this file had for the keys that change.
     entries: settings::Entries,
@@ -106,6 +110,10 @@ impl RollingNode<'_> {
         self.store.update(|stored| change(stored.rolling.as_mut().expect("the store of a rolling operation adds it")))
     }
 
+    fn program(&self, process: &NodeProcess, launch: &Launch) -> Result<Program, HostError> {
+        self.driver.images().map_or_else(|| programs::of_process(process, launch), |it| it.program(process, launch))
+    }
+
     /// The entries that the properties file is to have. `--back` knows no values, and so leaves those keys out.
     fn new_entries(&self) -> settings::Entries {
         settings::wanted(self.change, &self.assignment.settings)
@@ -118,11 +126,14 @@ impl RollingNode<'_> {
         });
         let Some(process) = self.process()? else { return Ok(NodeSurvey { latest, ..NodeSurvey::default() }) };
         let launch = self.driver.launch(&process)?;
-        let program = programs::of_process(&process, &launch)?;
-        let is_outdated = match self.change {
-            Change::Configure { .. } => !settings::has(&launch, &real_file(&launch)?, &self.new_entries())?,
-            Change::Upgrade => program != programs::of_file(&self.assignment.host.kedge, &launch)?,
-            Change::Restart { .. } | Change::Move { .. } => false,
+        let program = self.program(&process, &launch)?;
+        let is_outdated = match (self.change, self.driver.images()) {
+            (Change::Configure { .. }, _) => {
+                !real_file(&launch)?.map_or(Ok(false), |file| settings::has(&launch, &file, &self.new_entries()))?
+            }
+            (Change::Upgrade, Some(images)) => images.is_outdated()?,
+            (Change::Upgrade, None) => program != programs::of_file(&self.assignment.host.kedge, &launch)?,
+            (Change::Restart { .. } | Change::Move { .. }, _) => false,
         };
         Ok(NodeSurvey { program: Some(program), is_outdated, latest })
     }
@@ -131,7 +142,7 @@ impl RollingNode<'_> {
     pub(super) fn is_configured(&self, stored: &Stored, service: &ServiceStatus) -> Result<bool, HostError> {
         let (record, setup) = (record_of(stored), stored.setup());
         let Some(launch) = stored.launch.as_ref().filter(|_| stored.intent.is_some()) else { return Ok(true) };
-        if !record.applied.as_ref().is_some_and(|it| it.setup == setup && it.start.script == service.script) {
+        if !record.applied.as_ref().is_some_and(|it| it.setup == setup && it.start.is_that_of(service)) {
             return Ok(false);
         }
         settings::has(launch, &record.baseline()?.file, &self.entries_of(record.baseline()?, setup))
@@ -161,7 +172,8 @@ impl RollingNode<'_> {
 
     fn read_baseline(&self, launch: &Launch) -> Result<Baseline, HostError> {
         let Some(process) = self.process()? else { return refuse("its service is not running") };
-        let script = match self.driver.status()?.script {
+        let ServiceStatus { script, image, .. } = self.driver.status()?;
+        let script = match script {
             Some(path) => match read_optional(&path)? {
                 Some(text) => Some((path, text)),
                 None => return refuse(format!("its service starts {}, which does not exist", path.display())),
@@ -169,18 +181,19 @@ impl RollingNode<'_> {
             None => None,
         };
         let file = real_file(launch)?;
-        let content = settings::read(launch, &file)?;
+        let content = file.as_ref().map_or(Ok(Vec::new()), |file| settings::read(launch, file))?;
         let keys = match self.change {
             Change::Configure { set, unset, .. } => set.union(unset).map(String::as_str).collect(),
             _ => Vec::new(),
         };
         Ok(Baseline {
             process: process.id(),
-            program: programs::of_process(&process, launch)?,
+            program: self.program(&process, launch)?,
             words: programs::absolute_words(&process, launch),
             script,
+            image,
             entries: settings::entries(&content, keys.into_iter())?,
-            file,
+            file: file.unwrap_or_default(),
         })
     }
 
@@ -197,7 +210,7 @@ impl RollingNode<'_> {
             starts.check()?;
         }
         let start = starts.choose(Setup::Changed)?;
-        if start.script == baseline.script.as_ref().map(|(path, _)| path.clone()) {
+        if start.image.is_none() && start.script == baseline.script.as_ref().map(|(path, _)| path.clone()) {
             view.changed_files.clear();
         }
         // An upgrade may need a script to go back.
@@ -230,9 +243,16 @@ impl RollingNode<'_> {
         Ok(())
     }
 
+    /// Refuses a node that cannot go back.
+    pub(super) fn review_return(&self) -> Result<(), HostError> {
+        let stored = self.store.read()?;
+        let image = record_of(&stored).baseline.as_ref().and_then(|baseline| baseline.image.as_ref());
+        self.driver.images().zip(image).map_or(Ok(()), |(images, image)| images.check_has(image))
+    }
+
     fn starts<'b>(&'b self, record: &'b Record, baseline: &'b Baseline, launch: &'b Launch) -> programs::Starts<'b> {
-        let own_program = record.own_program.as_deref();
-        programs::Starts { assignment: self.assignment, change: self.change, baseline, launch, own_program }
+        let (own_program, images) = (record.own_program.as_deref(), self.driver.images());
+        programs::Starts { assignment: self.assignment, change: self.change, baseline, launch, own_program, images }
     }
 
     /// Records the running node, unless the operation has touched it already.
@@ -246,9 +266,10 @@ impl RollingNode<'_> {
             // The node may have crashed since, and started with the new version. It can still go back to the old one.
             (Some(first), Change::Upgrade) if first.program != baseline.program => {
                 baseline.program = first.program.clone();
+                baseline.image = first.image.clone();
                 baseline.process = first.process;
             }
-            (None, Change::Upgrade) => programs::save(self.assignment, &baseline, launch)?,
+            (None, Change::Upgrade) if baseline.image.is_none() => programs::save(self.assignment, &baseline, launch)?,
             _ => {}
         }
         self.starts(record, &baseline, launch).check()?;
@@ -280,9 +301,10 @@ impl RollingNode<'_> {
         if let Some(unit) = self.driver.unit().filter(|_| is_to_apache) {
             unit.remove_zookeeper(&self.assignment.zookeeper)?;
         }
-        match start.script == service.script {
-            true => self.driver.allow_start(launch)?,
-            false => self.driver.configure(start.script.as_deref(), launch)?,
+        match self.driver.images().zip(start.image.as_ref()) {
+            Some((images, image)) => images.configure_with(start.script.as_deref(), image)?,
+            None if start.script == service.script => self.driver.allow_start(launch)?,
+            None => self.driver.configure(start.script.as_deref(), launch)?,
         }
         let own_program = match (self.change, &baseline.script, &start.script) {
             (Change::Upgrade, None, Some(_)) => Some(PathBuf::from(&baseline.words[0])),
@@ -298,12 +320,12 @@ impl RollingNode<'_> {
 }
 
 /// The checks and the edit must concern the same file, even if a link to it changes in between.
-pub(super) fn real_file(launch: &Launch) -> Result<PathBuf, HostError> {
-    let file: &Path = launch.properties_file.as_deref().expect("every process that is launched has one");
-    file.canonicalize().map_err(HostError::at(file))
+/// None if only the node's container has its settings.
+pub(super) fn real_file(launch: &Launch) -> Result<Option<PathBuf>, HostError> {
+    launch.properties_file.as_deref().map(|file: &Path| file.canonicalize().map_err(HostError::at(file))).transpose()
 }
 
 /// The settings of the command line, as arguments of either program.
-fn override_arguments(overrides: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
+pub(super) fn override_arguments(overrides: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
     overrides.iter().flat_map(|(key, value)| ["--override".to_owned(), format!("{key}={value}")])
 }

@@ -21,7 +21,7 @@ use super::{
 use crate::protocol::{Launch, POD_LOG_DIR, PodFacts, Volume};
 
 /// Start scripts add to these. The other variables of the process come from the StatefulSet, or belong to the original image.
-const SAVED_VARIABLES: [&str; 7] = [
+pub(super) const SAVED_VARIABLES: [&str; 7] = [
     "JMX_PORT",
     "KAFKA_HEAP_OPTS",
     "KAFKA_JMX_OPTS",

@@ -5,6 +5,9 @@ use std::{
     time::Duration,
 };
 
+use kedge_plan::rolling::Program;
+use serde::{Deserialize, Serialize};
+
 use super::{HostError, process::NodeProcess, service_user, systemd::Systemd};
 use crate::protocol::{Job, Launch, Leftovers, ServiceView, TaskOutput};
 
@@ -18,6 +21,28 @@ pub(super) struct ServiceStatus {
     pub is_changing: bool,
     /// The script that the service is configured to start. None if it has its original command.
     pub script: Option<PathBuf>,
+    /// That of its container.
+    pub image: Option<Image>,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Image {
+    /// It may stand for another image by now.
+    pub name: String,
+    pub id: String,
+}
+
+/// What a rolling operation needs from a driver whose programs come from images, and must not run on the host.
+pub(super) trait Images {
+    fn program(&self, process: &NodeProcess, launch: &Launch) -> Result<Program, HostError>;
+    /// Whether the service has another image than the inventory's of Kedge.
+    fn is_outdated(&self) -> Result<bool, HostError>;
+    /// The inventory's image of Apache Kafka 4, or of Kedge.
+    fn new_image(&self, runs_java: bool) -> Result<Image, HostError>;
+    /// Refuses an image that is no longer on the host.
+    fn check_has(&self, image: &Image) -> Result<(), HostError>;
+    /// As [`Driver::configure`], with this image.
+    fn configure_with(&self, script: Option<&Path>, image: &Image) -> Result<(), HostError>;
 }
 
 pub(super) trait Driver {
@@ -51,6 +76,11 @@ pub(super) trait Driver {
     /// Adds what the driver leaves behind, besides the files of the host.
     fn add_leftovers(&self, _: &mut Leftovers) -> Result<(), HostError> {
         Ok(())
+    }
+
+    /// None if the programs are installed on the host.
+    fn images(&self) -> Option<&dyn Images> {
+        None
     }
 
     /// The unit in which the new programs run.

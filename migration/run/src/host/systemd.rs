@@ -252,7 +252,7 @@ impl Driver for Systemd {
         let is_changing = is_changing(&before) || (pids.is_empty() && is_changing(&Unit::read(&self.unit)?));
         let script = script_in(&self.file())?.or(self.script_of_unit()?);
         let script = script.filter(|script| before.get("ExecStart").contains(&*script.to_string_lossy()));
-        Ok(ServiceStatus { pids, is_changing, script })
+        Ok(ServiceStatus { pids, is_changing, script, image: None })
     }
 
     fn stop(&self) -> Result<(), HostError> {

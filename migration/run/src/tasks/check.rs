@@ -80,9 +80,13 @@ pub(super) fn check(
     // The inventory may name another image in any run, and every new pod gets it.
     if assignment.host.service.has_images() && assignment.setups.contains(&Setup::Apache4) {
         let file = file.unwrap_or_else(|| latest_file(&assignment.files_dir()));
-        output.java = JavaNeeds { options: apache::tuning_options(job), classes: plugin_classes(&file)? };
+        output.java = java_needs(job, &file)?;
     }
     Ok(())
+}
+
+pub(super) fn java_needs(job: &Job, file: &Path) -> Result<JavaNeeds, ToolError> {
+    Ok(JavaNeeds { options: apache::tuning_options(job), classes: plugin_classes(file)? })
 }
 
 /// Names what the new programs do not get of the original JVM's options. `has_jvm` says whether one of them is Apache Kafka.

@@ -81,6 +81,11 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
             present.iter().try_for_each(|present| check_retention(job, present, &new))?;
             review_keys(set, program, &new, output)?;
         }
+        // Only the driver can try the image.
+        Change::Move { to: Target::Apache4 } if job.assignment.host.service.has_images() => {
+            check::review_for_apache_4(&new.file, output)?;
+            output.java = check::java_needs(job, &new.path)?;
+        }
         Change::Move { to: Target::Apache4 } => {
             check::review_for_apache_4(&new.file, output)?;
             let (home, version) = (job.assignment.host.kafka_4_home.display(), apache::check_kafka_4(job)?);

@@ -1,8 +1,6 @@
 //! Finds a broker among all processes of the host, and makes sure that nothing else manages it.
 
-use std::{fs, path::Path};
-
-use kedge_config::Properties;
+use std::path::Path;
 
 use crate::{
     host::{
@@ -11,7 +9,7 @@ use crate::{
         processes::{self, ProcessInfo},
         references, refuse, systemd,
     },
-    protocol::{Assignment, Launch},
+    protocol::Launch,
 };
 
 /// The units from which people and tools start programs that the unit then does not look after.
@@ -34,21 +32,6 @@ const LAUNCHING_UNITS: [&str; 13] = [
 const PASSIVE_PARENTS: [&str; 10] =
     ["atd", "cron", "crond", "init", "login", "screen", "sshd", "sshd-session", "systemd", "tmux"];
 const SUPERVISORS: [&str; 4] = ["python", "runsv", "s6-", "supervisor"];
-
-/// Whether a process holds the lock of one of this broker's log directories. Neither its file nor its command line need have its ID.
-pub(in crate::host) fn is_broker(process: &NodeProcess, assignment: &Assignment) -> bool {
-    let pid = process.id().pid;
-    let descriptors = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
-    let mut locks =
-        descriptors.filter_map(|entry| fs::read_link(entry.path()).ok()).filter(|path| path.ends_with(".lock"));
-    locks.any(|lock| {
-        let path = format!("/proc/{pid}/root{}", lock.with_file_name("meta.properties").display());
-        let Ok(file) = Properties::parse(&references::text_of(Path::new(&path))) else { return false };
-        // Before Kafka 2.4, the file has no cluster ID. The check of the host then asks the broker's ZooKeeper.
-        file.get("broker.id").or(file.get("node.id")) == Some(&assignment.node_id.to_string())
-            && file.get("cluster.id").is_none_or(|id| id == assignment.cluster_id)
-    })
-}
 
 fn has_loop(wrapper: &ProcessInfo) -> bool {
     let command = wrapper.words.join(" ");

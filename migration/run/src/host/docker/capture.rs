@@ -1,29 +1,52 @@
 //! Reads a broker's settings from its container. Every image writes them at each start, from variables of its own design, so only the
 //! running process tells what they are.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, path::Path, process::Command};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_config::Properties;
+use serde::de::DeserializeOwned;
 
 use crate::{
     host::{
         HostError,
         files::{Access, replace_file},
-        pod, refuse,
+        pod,
+        process::NodeProcess,
+        refuse,
         saved_files::SavedFiles,
-        saved_settings, service_user,
+        saved_settings, script, service_user,
     },
-    protocol::{Capture, Captured},
+    protocol::{Capture, Captured, Examined, Request},
 };
 
-/// Changes the root directory and the user of this process for good. A link in the container then cannot lead to a file of the host.
-pub(in crate::host) fn in_container(Capture { pid, facts, dir }: &Capture) -> Result<Captured, HostError> {
+/// Sends a request to a copy of this process, which may then enter a container.
+pub(super) fn ask_copy<T: DeserializeOwned>(request: &Request) -> Result<T, HostError> {
+    let own = std::env::current_exe().map_err(HostError::at(Path::new("/proc/self/exe")))?;
+    service_user::call(Command::new(own), request)
+}
+
+/// Changes the root directory of this process for good. A link in the container then cannot lead to a file of the host.
+fn enter(pid: u32) -> Result<NodeProcess, HostError> {
     let root = format!("/proc/{pid}/root");
     let entered = rustix::process::chroot(&root).and_then(|()| rustix::process::chdir("/"));
     entered.map_err(|error| HostError::File(root.into(), error.into()))?;
-    let Some(broker) = pod::find_broker()? else { return refuse("its container has no running broker") };
-    let launch = broker.launch()?;
+    pod::find_broker()?.map_or_else(|| refuse("its container has no running broker"), Ok)
+}
+
+pub(super) fn examine(process: &NodeProcess) -> Result<Examined, HostError> {
+    ask_copy(&Request::Examine(process.id().pid))
+}
+
+/// The copy's part of [`examine`].
+pub(in crate::host) fn examine_in_container(pid: u32) -> Result<Examined, HostError> {
+    let launch = enter(pid)?.launch_as_it_is()?;
+    Ok(Examined { apache_version: launch.libraries_dir.as_deref().and_then(script::version_of_libraries), launch })
+}
+
+/// Changes the root directory and the user of this process for good.
+pub(in crate::host) fn in_container(Capture { pid, facts, dir }: &Capture) -> Result<Captured, HostError> {
+    let launch = enter(*pid)?.launch()?;
     service_user::become_user(&launch)?;
     let (mut saved, mut warnings) = (SavedFiles::new(facts, dir.clone()), Vec::new());
     let mut launch = saved_settings::save(launch, facts, &mut saved, &mut warnings)?;

@@ -6,6 +6,9 @@ use serde_json::{Map, Value, json};
 
 use super::spec::{SCRIPT_LABEL, entries, is_of_zookeeper, items, own_binds, text};
 
+const HEADER: &str = "# Written by Kedge. Name this file after your own, with -f, or copy its settings there.\n";
+const IMAGE_LABEL: &str = "com.docker.compose.image";
+
 fn label<'a>(container: &'a Value, name: &str) -> Option<&'a str> {
     container["Config"]["Labels"][format!("com.docker.compose.{name}")].as_str()
 }
@@ -73,9 +76,22 @@ pub(super) fn override_file(original: &Value, spec: &Value, node_dir: &Path) -> 
         anonymous().map(|(name, _)| (name.to_owned(), json!({"external": true}))).collect();
     let file = serde_yaml_ng::to_string(&json!({"services": {name: service}, "volumes": external}))
         .expect("its keys are text");
-    Some(format!(
-        "# Written by kedge migrate run. Name this file after your own, with -f, or copy its settings there.\n{file}"
-    ))
+    Some(format!("{HEADER}{file}"))
+}
+
+/// The override with another image and script. None unless it has exactly one service.
+pub(super) fn with_program(file: &str, image: &str, script: &Path) -> Option<String> {
+    let mut file: Value = serde_yaml_ng::from_str(file).ok()?;
+    let services = file.get_mut("services")?.as_object_mut().filter(|services| services.len() == 1)?;
+    let service = services.values_mut().next()?.as_object_mut()?;
+    service.get_mut("labels")?.as_object_mut()?.insert(SCRIPT_LABEL.to_owned(), json!(script));
+    service.extend([("image".to_owned(), json!(image)), ("entrypoint".to_owned(), json!(["/bin/sh", script]))]);
+    Some(format!("{HEADER}{}", serde_yaml_ng::to_string(&file).ok()?))
+}
+
+/// Compose creates a container again if this label is not the ID of its service's image.
+pub(super) fn note_image(spec: &mut Value, id: &str) {
+    spec["Labels"].get_mut(IMAGE_LABEL).into_iter().for_each(|label| *label = id.into());
 }
 
 #[cfg(test)]
@@ -94,6 +110,18 @@ mod tests {
             serde_yaml_ng::from_str(&override_file(&original, &original, Path::new("/n")).unwrap()).unwrap();
         assert_eq!(file["services"]["kafka"]["volumes"][0], format!("{volume}:/kafka"));
         assert_eq!(file["volumes"], json!({volume: {"external": true}}));
+    }
+
+    #[test]
+    fn another_program_leaves_the_rest_of_the_override() {
+        let file = "services: {a: {image: old, labels: {own: x}, volumes: ['v:/v']}}\nvolumes: {v: {external: true}}";
+        let new: Value = serde_yaml_ng::from_str(&with_program(file, "new", Path::new("/s")).unwrap()).unwrap();
+        let labels = json!({"own": "x", SCRIPT_LABEL: "/s"});
+        let service = json!({"image": "new", "entrypoint": ["/bin/sh", "/s"], "labels": labels, "volumes": ["v:/v"]});
+        assert_eq!(new, json!({"services": {"a": service}, "volumes": {"v": {"external": true}}}));
+        for file in ["", "[", "services: {a: 1}", "services: {a: {labels: []}}", "services: {a: {}, b: {}}"] {
+            assert_eq!(with_program(file, "new", Path::new("/s")), None, "{file}");
+        }
     }
 
     #[test]

@@ -4,9 +4,13 @@ use std::{process::Command, time::Duration};
 
 use serde_json::{Value, json};
 
+use super::spec::text;
 use crate::{
     child::{self, Input},
-    host::{HostError, refuse, service::CALL_TIMEOUT},
+    host::{
+        HostError, refuse,
+        service::{CALL_TIMEOUT, Image},
+    },
 };
 
 const PULL_TIMEOUT: Duration = Duration::from_secs(900);
@@ -65,6 +69,24 @@ pub(super) fn pulled_image(name: &str) -> Result<Value, HostError> {
         child::stdout(&mut command(&["pull", "--quiet", name]), PULL_TIMEOUT)?;
     }
     Ok(image(name)?.unwrap_or_default())
+}
+
+/// The image with its ID for a name, if its own name now stands for another one.
+pub(super) fn by_valid_name(Image { name, id }: &Image) -> Result<Image, HostError> {
+    for name in [name, id] {
+        if image(name)?.is_some_and(|image| image["Id"] == *id) {
+            return Ok(Image { name: name.clone(), id: id.clone() });
+        }
+    }
+    refuse(format!("its original image is no longer on the host; pull {name} again, with the ID {id}"))
+}
+
+/// Gives a container the restart policy of this description or specification.
+pub(super) fn set_restart_policy(container: &str, like: &Value) -> Result<(), HostError> {
+    let policy = &like["HostConfig"]["RestartPolicy"];
+    let limit = policy["MaximumRetryCount"].as_u64().filter(|count| *count > 0).map(|count| format!(":{count}"));
+    let name = Some(text(&policy["Name"])).filter(|name| !name.is_empty()).unwrap_or("no");
+    docker(&["update", &format!("--restart={name}{}", limit.unwrap_or_default()), container]).map(drop)
 }
 
 /// Creates a container with its main network, and returns its ID. The engine chooses a name if `name` is empty.

@@ -26,7 +26,7 @@ pub(super) fn check_container(name: &str, container: &Value, pids: &[u32]) -> Re
     let mut labels = entries(&container["Config"]["Labels"]).map(|(label, _)| label);
     if let Some(label) = labels.find(|label| ORCHESTRATOR_LABELS.iter().any(|start| label.starts_with(start))) {
         return refuse(format!(
-            "{name} has the label {label}, so an orchestrator would replace it. Migrate it by hand"
+            "{name} has the label {label}, so an orchestrator would replace it. Take the steps by hand"
         ));
     }
     if host["AutoRemove"] == true {
@@ -42,7 +42,7 @@ pub(super) fn check_container(name: &str, container: &Value, pids: &[u32]) -> Re
     let all = engine::containers()?;
     if items(&all).iter().any(|other| compose::is_replica(container, other)) {
         return refuse(format!(
-            "{name} is one of several containers of its Compose service, so no Compose file could describe the result. Migrate it by hand"
+            "{name} is one of several containers of its Compose service, so no Compose file could describe the result. Take the steps by hand"
         ));
     }
     if let Some(other) = items(&all).iter().find(is_guest) {

@@ -85,6 +85,19 @@ pub(super) fn original(container: &Value) -> Value {
     spec
 }
 
+/// The container again, with another image. It loses the variables and labels of its own, whose settings `former` has.
+pub(super) fn successor(container: &Value, former: &Value, image: &str, script: Option<&Path>) -> Value {
+    let mut spec = original(container);
+    spec["Image"] = image.into();
+    spec["Env"] = items(&spec["Env"]).iter().filter(|it| !items(&former["Env"]).contains(it)).cloned().collect();
+    let labels = entries(&spec["Labels"]).filter(|(name, value)| former["Labels"][name] != **value);
+    spec["Labels"] = labels.map(|(name, value)| (name.clone(), value.clone())).collect();
+    if let Some(script) = script {
+        (spec["Entrypoint"], spec["Labels"][SCRIPT_LABEL]) = (json!(["/bin/sh", script]), json!(script));
+    }
+    spec
+}
+
 pub(super) fn facts(container: &Value) -> PodFacts {
     let volume = |mount: &Value| if mount["Type"] == "tmpfs" { Volume::Temporary } else { Volume::Persistent };
     let mounts =
@@ -129,7 +142,8 @@ pub(super) struct Program<'a> {
     pub image_variables: &'a Value,
     pub launch: &'a Launch,
     /// The node's directory, in the container and on the host. They differ in a check, which leaves the real one unchanged.
-    pub node_dir: (&'a Path, &'a Path),
+    /// None if it needs no further mount.
+    pub node_dir: Option<(&'a Path, &'a Path)>,
 }
 
 /// The node cannot change its directory, from which root takes orders, except for `files`.
@@ -144,7 +158,7 @@ fn with_program(container: &Value, program: &Program<'_>, command: Value) -> Val
     });
     entries(&own).for_each(|(key, value)| spec[key] = value.clone());
     spec["HostConfig"]["GroupAdd"] = groups.iter().map(u32::to_string).collect();
-    append(&mut spec["HostConfig"]["Binds"], own_binds(program.node_dir).map(Value::from));
+    append(&mut spec["HostConfig"]["Binds"], program.node_dir.into_iter().flat_map(own_binds).map(Value::from));
     spec
 }
 
@@ -185,14 +199,18 @@ pub(super) fn node(container: &Value, program: &Program<'_>, changes: &Changes<'
         spec["HostConfig"]["RestartPolicy"] = json!({"Name": "no"});
     }
     if !changes.needs_zookeeper {
-        // A container does not start while one that it links to is stopped.
-        let without =
-            |links: &mut Value| *links = items(links).iter().filter(|it| !is_of_zookeeper(text(it))).cloned().collect();
-        without(&mut spec["HostConfig"]["Links"]);
-        let endpoints = spec["NetworkingConfig"]["EndpointsConfig"].as_object_mut().into_iter().flatten();
-        endpoints.for_each(|(_, endpoint)| without(&mut endpoint["Links"]));
+        remove_zookeeper(&mut spec);
     }
     spec
+}
+
+/// A container does not start while one that it links to is stopped.
+pub(super) fn remove_zookeeper(spec: &mut Value) {
+    let without =
+        |links: &mut Value| *links = items(links).iter().filter(|it| !is_of_zookeeper(text(it))).cloned().collect();
+    without(&mut spec["HostConfig"]["Links"]);
+    let endpoints = spec["NetworkingConfig"]["EndpointsConfig"].as_object_mut().into_iter().flatten();
+    endpoints.for_each(|(_, endpoint)| without(&mut endpoint["Links"]));
 }
 
 pub(super) fn is_of_zookeeper(name: &str) -> bool {
@@ -267,11 +285,25 @@ mod tests {
     #[test]
     fn a_task_answers_to_none_of_the_brokers_names_or_ports() {
         let (launch, dir) = (Launch::default(), Path::new("/run/node"));
-        let program =
-            Program { image: "kedge", image_variables: &json!(["PATH=/old"]), launch: &launch, node_dir: (dir, dir) };
+        let program = Program {
+            image: "kedge",
+            image_variables: &json!(["PATH=/old"]),
+            launch: &launch,
+            node_dir: Some((dir, dir)),
+        };
         let spec = task(&container(), &program, &["kedge"], std::iter::empty()).to_string();
         assert!(!["4f2a", "32768", "[\"kafka\"]", "PATH=/old"].iter().any(|part| spec.contains(part)), "{spec}");
         assert!(spec.contains("KAFKA_OPTS=-Da=b") && spec.contains("/run/node:/run/node:ro"), "{spec}");
+    }
+
+    #[test]
+    fn a_successor_keeps_the_volumes_and_loses_the_settings_of_the_former_image() {
+        let mut present = container();
+        present["Config"]["Labels"] = json!({"version": "1", "team": "a"});
+        let former = json!({"Env": ["PATH=/old"], "Labels": {"version": "1", "team": "none"}});
+        let spec = successor(&present, &former, "new", None);
+        assert_eq!((&spec["Env"], &spec["Labels"]), (&json!(["KAFKA_OPTS=-Da=b"]), &json!({"team": "a"})));
+        assert_eq!((text(&spec["Image"]), &spec["HostConfig"]), ("new", &original(&present)["HostConfig"]));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Finds out which program a node runs, and chooses what its service starts in each setup of a rolling operation.
 //!
-//! A service keeps its own command whenever that starts the right program. Otherwise it gets a start script.
+//! A service keeps its own command whenever that starts the right program. Otherwise it gets a start script. A container
+//! gets its program from an image.
 
 use std::{
     fs,
@@ -24,7 +25,7 @@ use crate::{
         files::{read_optional, replace_with_mode},
         process::NodeProcess,
         refuse, script,
-        service::CALL_TIMEOUT,
+        service::{CALL_TIMEOUT, Image, Images, ServiceStatus},
         service_user,
     },
     protocol::{Assignment, Launch},
@@ -41,6 +42,8 @@ pub(super) struct Start {
     pub runs_java: bool,
     /// In an upgrade, the binary.
     binary: Option<PathBuf>,
+    /// In an upgrade or a move of a container, its image.
+    pub image: Option<Image>,
 }
 
 fn binary_of(pid: u32) -> PathBuf {
@@ -48,6 +51,11 @@ fn binary_of(pid: u32) -> PathBuf {
 }
 
 impl Start {
+    pub(super) fn is_that_of(&self, service: &ServiceStatus) -> bool {
+        let has = |image: &Image| service.image.as_ref().is_some_and(|present| present.id == image.id);
+        self.script == service.script && self.image.as_ref().is_none_or(has)
+    }
+
     /// Whether the process has the right program. A wrapper script in the service may have chosen another.
     pub(super) fn has_started(&self, process: &NodeProcess) -> bool {
         let identity = |path: &Path| path.metadata().ok().map(|file| (file.dev(), file.ino()));
@@ -62,6 +70,11 @@ impl Start {
 pub(super) fn of_file(binary: &Path, launch: &Launch) -> Result<Program, HostError> {
     let output =
         service_user::on_thread(launch, || Ok(child::stdout(Command::new(binary).arg("--version"), CALL_TIMEOUT)?))?;
+    of_version(&output, binary)
+}
+
+/// Reads the output of `--version`.
+pub(in crate::host) fn of_version(output: &str, binary: &Path) -> Result<Program, HostError> {
     match output.trim().strip_prefix("kedge ") {
         Some(version) => Ok(Program::Kedge(version.to_owned())),
         None => refuse(format!("{} is not Kedge", binary.display())),
@@ -104,6 +117,7 @@ pub(super) struct Starts<'a> {
     pub launch: &'a Launch,
     /// See [`super::Record`].
     pub own_program: Option<&'a Path>,
+    pub images: Option<&'a dyn Images>,
 }
 
 impl Starts<'_> {
@@ -117,7 +131,7 @@ impl Starts<'_> {
 
     fn as_before(&self) -> Start {
         let script = self.baseline.script.as_ref().map(|(path, _)| path.clone());
-        Start { script, text: None, runs_java: !self.baseline.program.is_kedge(), binary: None }
+        Start { script, text: None, runs_java: !self.baseline.program.is_kedge(), binary: None, image: None }
     }
 
     /// Refuses a node that is still untouched.
@@ -127,6 +141,8 @@ impl Starts<'_> {
             Change::Upgrade | Change::Move { to: Target::Apache4 } if !running.is_kedge() => {
                 return refuse(format!("it runs {running} now; repeat the command with --back, and begin again"));
             }
+            // A container starts again with the image that it runs.
+            _ if self.images.is_some() => return Ok(()),
             Change::Upgrade => return self.choose(Setup::Changed).and(self.script_with(self.program_path())).map(drop),
             _ if !running.is_kedge() => return Ok(()),
             _ => {}
@@ -140,10 +156,21 @@ impl Starts<'_> {
     }
 
     pub(super) fn choose(&self, setup: Setup) -> Result<Start, HostError> {
+        let start = self.command(setup)?;
+        let image = match self.images.filter(|_| matches!(self.change, Change::Upgrade | Change::Move { .. })) {
+            Some(images) if setup == Setup::Changed => Some(images.new_image(start.runs_java)?),
+            Some(_) => self.baseline.image.clone(),
+            None => None,
+        };
+        Ok(Start { image, ..start })
+    }
+
+    fn command(&self, setup: Setup) -> Result<Start, HostError> {
         let converted = || vec![self.assignment.file(APACHE_4_FILE)];
         let is_changed = setup == Setup::Changed;
         Ok(match self.change {
             Change::Restart { .. } | Change::Configure { .. } => self.as_before(),
+            Change::Upgrade if self.images.is_some() => self.as_before(),
             Change::Upgrade => self.with_version(is_changed)?,
             Change::Move { to: Target::Apache4 } if is_changed => self.generated(None, converted()),
             // The former file lacks the operator's later edits, and may be one for ZooKeeper mode.
@@ -164,7 +191,13 @@ impl Starts<'_> {
     /// A new script that starts this binary of Kedge, or else Apache Kafka 4.
     fn generated(&self, kedge: Option<&Path>, arguments: Vec<String>) -> Start {
         let text = script::with_command(self.assignment, self.launch, kedge, &arguments);
-        Start { script: Some(self.new_script()), text: Some(text), runs_java: kedge.is_none(), binary: None }
+        Start {
+            script: Some(self.new_script()),
+            text: Some(text),
+            runs_java: kedge.is_none(),
+            binary: None,
+            image: None,
+        }
     }
 
     fn previous_binary(&self) -> PathBuf {

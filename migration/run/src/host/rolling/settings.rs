@@ -3,13 +3,22 @@
 //! The node's user has chosen the file's path, so that user reads and writes it. But configuration files often lie where
 //! only root can write. Root replaces the file there, because nobody else can make that path lead elsewhere.
 
-use std::{collections::BTreeMap, fs, os::unix::fs::MetadataExt as _, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs,
+    os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
+    path::Path,
+};
 
 use kedge_config::{Properties, kraft::property_line};
 use kedge_plan::rolling::Change;
-use rustix::{fs::Access, process::geteuid};
+use rustix::{
+    fs::{Access, OFlags},
+    process::geteuid,
+};
 
 use crate::{
+    child::read_all,
     host::{HostError, files::replace_with_mode, refuse, service_user},
     protocol::Launch,
 };
@@ -100,8 +109,10 @@ pub(crate) fn edited(content: &[u8], entries: &Entries) -> Result<Vec<u8>, HostE
     }
 }
 
+/// Follows no link, with which a container could name a file of the host.
 pub(super) fn read(launch: &Launch, path: &Path) -> Result<Vec<u8>, HostError> {
-    service_user::on_thread(launch, || fs::read(path).map_err(HostError::at(path)))
+    let open = || fs::File::options().read(true).custom_flags(OFlags::NOFOLLOW.bits() as i32).open(path);
+    service_user::on_thread(launch, || open().and_then(read_all).map_err(HostError::at(path)))
 }
 
 /// Whether the file has these entries' values.

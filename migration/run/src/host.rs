@@ -21,7 +21,7 @@
 //! `rolling` has what differs in a rolling operation.
 
 mod adopted;
-mod command_line;
+pub(crate) mod command_line;
 mod docker;
 pub mod files;
 mod hook;
@@ -124,6 +124,7 @@ fn answer(node: &mut Option<Node>, line: &str, perform: Perform) -> Result<Value
         (Request::Examine(pid), _) => docker::capture::examine_in_container(pid).map(json),
         (Request::Perform(job), _) => perform(&job).map(json).map_err(|error| HostError::Refused(error.0)),
         (Request::InPod(task), _) => pod::perform(*task).map(json),
+        (Request::SwitchPod(switch), _) => rolling::pod::switch(switch).map(json),
         (Request::ForwardSignal, _) => pod::forward_signal().map(json),
         (Request::Support(request), _) => Ok(json(support::answer(*request))),
         (_, None) => refuse("no node was named"),

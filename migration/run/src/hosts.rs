@@ -60,6 +60,11 @@ pub trait Hosts {
         Ok(None)
     }
 
+    /// Called at the end of a rolling operation. Returns what the operator still has to do.
+    fn advice(&mut self) -> Result<Option<String>, Failure> {
+        Ok(None)
+    }
+
     /// The broker whose host has the journal, and the bundle of the offline route.
     fn first_broker(&self) -> BrokerId {
         self.assignments().values().find(|it| it.node.is_broker()).expect("the plan was validated").node_id

@@ -121,6 +121,18 @@ pub(crate) fn node_ids(file: &Properties) -> Result<BTreeSet<BrokerId>, Inventor
         .ok_or(InventoryError::NoNodes)
 }
 
+/// The line of `bootstrap.servers` or `bootstrap.controllers`.
+pub(crate) fn bootstrap_line(key: &str, procedure: &Procedure) -> String {
+    if key == CLUSTER_ID {
+        return property_line(key, &procedure.cluster_id);
+    }
+    let addresses = procedure.nodes.values().filter_map(|node| match key {
+        BOOTSTRAP_SERVERS => node.broker_address.as_deref(),
+        _ => node.voter_address.as_deref(),
+    });
+    property_line(key, &addresses.collect::<Vec<_>>().join(","))
+}
+
 /// The file that `kedge migrate plan` or `kedge rolling inventory` writes.
 pub fn template(procedure: &Procedure) -> String {
     let is_rolling = procedure.rolling.is_some();
@@ -133,15 +145,7 @@ pub fn template(procedure: &Procedure) -> String {
     for (key, default, comment) in KEYS {
         let line = match key {
             CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if !is_rolling => continue,
-            CLUSTER_ID => property_line(key, &procedure.cluster_id),
-            BOOTSTRAP_SERVERS => {
-                let brokers: Vec<&str> =
-                    procedure.nodes.values().filter_map(|it| it.broker_address.as_deref()).collect();
-                property_line(key, &brokers.join(","))
-            }
-            BOOTSTRAP_CONTROLLERS => {
-                property_line(key, &procedure.voters().map(|(_, it)| it).collect::<Vec<_>>().join(","))
-            }
+            CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS => bootstrap_line(key, procedure),
             "kafka.home" if procedure.route != Some(Route::ApacheBrokers) => continue,
             _ if key.starts_with("controller.") && !has_controllers => continue,
             "controller.kafka.opts" => property_line(key, &procedure.paths.login_options.join(" ")),

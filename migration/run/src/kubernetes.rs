@@ -4,19 +4,26 @@
 //! node's status from the `objects` that `kubectl` returns. `actions` restarts a pod. Before that, `checks` applies the `requirements`,
 //! tries the `images`, and puts an `installation` of Kedge on each volume, which performs the tasks in the broker's own container.
 //! `support` reads a pod's part of a support bundle.
+//!
+//! A rolling operation may concern several `sets`. It begins with a `survey` of the pods, and has its own `rolling_checks`.
+//! `operation` derives its template, and explains how a pod gets the right setup.
 
 mod actions;
 mod checks;
 mod images;
-mod installation;
+pub(crate) mod installation;
 pub mod inventory;
 mod kubectl;
 mod objects;
+mod operation;
 mod requirements;
+mod rolling_checks;
+mod sets;
 mod snapshot;
 mod store;
 mod stored;
 mod support;
+mod survey;
 mod template;
 #[cfg(test)]
 mod tests;
@@ -30,14 +37,14 @@ use kedge_config::host_and_port;
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
     procedure::Procedure,
-    rolling::Survey,
-    state::{Entry, NodeStatus, Nodes},
+    state::{Direction, NodeStatus, Nodes},
     steps::Setup,
     world::{Action, Failure},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+pub use self::sets::StatefulSets;
 use self::{
     inventory::Inventory,
     kubectl::{Kubectl, Shell},
@@ -47,9 +54,9 @@ use self::{
     template::{User, Workload},
 };
 use crate::{
-    hosts::{Assignments, Hosts},
+    hosts::Assignments,
     inventory::{Host, Service},
-    protocol::{Check, PodTask, Request, Task, TaskOutput, parse_response},
+    protocol::{PodTask, Request, Task, TaskOutput, parse_response},
 };
 
 pub struct StatefulSet {
@@ -59,6 +66,7 @@ pub struct StatefulSet {
     workload: Workload,
     store: Store,
     assignments: Assignments,
+    direction: Direction,
     /// The brokers for whose new pods this run waits.
     awaited: BTreeSet<BrokerId>,
 }
@@ -83,24 +91,41 @@ impl StatefulSet {
     pub fn open(
         procedure: &Procedure,
         inventory: Inventory,
-        run_id: String,
+        (run_id, direction): (String, Direction),
         timeout: Duration,
         assign: impl FnOnce(BTreeMap<BrokerId, Host>) -> Result<Assignments, Failure>,
     ) -> Result<StatefulSet, Failure> {
         let kubectl = Kubectl::new(&inventory, timeout);
         let name = format!("statefulset/{}", inventory.stateful_set);
         let set = kubectl.get(&name)?.ok_or_else(|| kubectl.missing(&name))?;
-        let store = Store::new(kubectl.clone(), &inventory.stateful_set, procedure.id.clone(), run_id);
+        let store = Store::new(kubectl.clone(), &inventory.stateful_set, procedure, run_id);
         let addresses = procedure.nodes.values().filter_map(|node| node.broker_address.as_deref());
         let port = addresses.flat_map(host_and_port).map(|(_, port)| port).next();
+        // The nodes have no addresses before the survey of a rolling operation.
+        let port = port.or(procedure.rolling.as_ref().map(|_| 0));
         let port = port.ok_or_else(|| Failure::Failed("The plan has no address of a broker.".to_owned()))?;
-        let workload = requirements::workload(inventory, &set, port)?;
+        let mut workload = requirements::workload(inventory, &set, port)?;
+        if procedure.rolling.is_some() {
+            workload.keep_probed_port(&set["spec"]["template"]);
+        }
         let hosts = workload.inventory.pods.iter().map(|(id, pod)| (*id, host(&workload, pod))).collect();
-        Ok(StatefulSet { kubectl, name, workload, store, assignments: assign(hosts)?, awaited: BTreeSet::new() })
+        Ok(StatefulSet {
+            kubectl,
+            name,
+            workload,
+            store,
+            assignments: assign(hosts)?,
+            direction,
+            awaited: BTreeSet::new(),
+        })
     }
 
-    fn ids(&self) -> Vec<BrokerId> {
+    pub(crate) fn ids(&self) -> Vec<BrokerId> {
         self.assignments.keys().copied().collect()
+    }
+
+    fn is_rolling(&self) -> bool {
+        self.assignments.values().any(|it| it.rolling.is_some())
     }
 
     fn snapshot(&self, ids: &[BrokerId]) -> Result<Snapshot, Failure> {
@@ -110,22 +135,28 @@ impl StatefulSet {
         let snapshot = Snapshot {
             set: objects.remove(&self.name).ok_or_else(|| self.kubectl.missing(&self.name))?,
             stored: self.store.parse(objects.get(&self.store.name))?,
+            other: self.store.parse_other(objects.get(&self.store.name))?,
             pods: ids.iter().zip(&pods).filter_map(|(id, name)| Some((*id, objects.remove(name)?))).collect(),
         };
-        if template::is_changed(snapshot.template()) && snapshot.stored.nodes.is_empty() {
+        let (is_migrated, obstacle) = match snapshot.rolling(&self.workload) {
+            Some(set) => (set.migration().is_some(), set.obstacle_in_migration().map(str::to_owned)),
+            None => (!snapshot.stored.nodes.is_empty(), operation::obstacle_to_migration(&self.workload, &snapshot)),
+        };
+        if template::is_changed(snapshot.template()) && !is_migrated {
             return Err(Failure::Failed(format!(
                 "A run has changed {}, but {} has no record of that. Restore the ConfigMap, or continue by hand.",
                 self.name, self.store.name
             )));
         }
-        Ok(snapshot)
+        obstacle.map_or(Ok(snapshot), |obstacle| Err(Failure::Failed(format!("{}: {obstacle}", self.name))))
     }
 
     /// Runs commands in a broker's container, and names the broker if they fail.
     fn in_pod<T>(&self, id: BrokerId, work: impl FnOnce(&Shell<'_>) -> Result<T, Failure>) -> Result<T, Failure> {
         let pod = &self.workload.inventory.pods[&id];
+        let role = if self.is_rolling() { "node" } else { "broker" };
         work(&Shell { kubectl: &self.kubectl, pod, container: &self.workload.container })
-            .map_err(|failure| failure.about(&format!("broker {id} in {pod}")))
+            .map_err(|failure| failure.about(&format!("{role} {id} in {pod}")))
     }
 
     fn user(&self, id: BrokerId) -> Result<User, Failure> {
@@ -143,7 +174,9 @@ impl StatefulSet {
             let kedge = self.assignments[&id].host.kedge.to_string_lossy();
             let line = json!(request).to_string();
             let arguments = [&*kedge, &line.len().to_string()];
-            let output = shell.bytes(r#"head -c "$2" | "$1" migrate host"#, &arguments, line.into())?;
+            // The image may have another version of Kedge than the copy.
+            let output =
+                shell.bytes(r#"head -c "$2" | KEDGE_RUN_BINARY= "$1" migrate host"#, &arguments, line.into())?;
             match String::from_utf8_lossy(&output).lines().find_map(parse_response) {
                 Some(response) => response.map_err(Failure::Failed),
                 None => Err(Failure::Unknown("the connection was lost".to_owned())),
@@ -164,40 +197,38 @@ impl StatefulSet {
         }
         let pod = &snapshot.pods[&id];
         let setup = snapshot.stored.setup(id);
+        let script = match snapshot.rolling(&self.workload).map(|set| set.script_of(id)) {
+            // Without a launcher, the volume has nothing to stage.
+            Some(None) => return Ok(TaskOutput::default()),
+            script => script.flatten(),
+        };
         let task = PodTask {
             assignment: self.assignments[&id].clone(),
             setup,
-            runs_original: setup == Setup::Original && self.workload.setup_of(pod)? == Setup::Original,
+            runs_original: script.is_none()
+                && setup == Setup::Original
+                && self.workload.setup_of(pod)? == Setup::Original,
+            script,
             facts: pod_facts(pod, &self.workload.container),
             task,
         };
         self.call(id, &Request::InPod(Box::new(task)))
     }
-}
 
-impl Hosts for StatefulSet {
-    fn manual(&self) -> &'static str {
-        "docs/run-kubernetes.md"
-    }
-
-    fn assignments(&self) -> &Assignments {
-        &self.assignments
-    }
-
-    fn try_lock(&mut self) -> Result<bool, Failure> {
-        self.store.try_lock()
-    }
-
-    fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
+    fn inspect(&self, ids: &[BrokerId]) -> Result<Nodes, Failure> {
         let snapshot = self.snapshot(ids)?;
         let is_configured = snapshot.is_configured(&self.workload)?;
         // One restart repairs the template of all nodes.
         let is_any_restarting = snapshot.stored.is_any_restarting();
+        let going_back = snapshot.rolling(&self.workload).filter(|_| self.direction == Direction::Back);
         let mut nodes = Nodes::new();
         for &id in ids {
             let stored = snapshot.stored.nodes.get(&id);
             let status = NodeStatus {
-                intent: stored.map(|node| node.intent),
+                intent: match (stored, &going_back) {
+                    (None, Some(set)) => set.implied_intent(id)?,
+                    _ => stored.map(|node| node.intent),
+                },
                 is_restarting: stored.is_some_and(|node| node.is_restarting),
                 is_configured: is_configured || is_any_restarting,
                 process: snapshot.process(&self.workload, id, self.awaited.contains(&id))?,
@@ -207,56 +238,19 @@ impl Hosts for StatefulSet {
         Ok(nodes)
     }
 
-    fn survey(&mut self) -> Result<Survey, Failure> {
-        Err(Failure::Failed("Rolling operations are not available for pods. See docs/kubernetes.md.".to_owned()))
-    }
-
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure> {
-        let mut snapshot = self.snapshot(&[id])?;
         match action {
-            Action::Stop(intent) => self.stop(&mut snapshot, id, intent),
-            Action::Start(intent) => self.start(&mut snapshot, id, intent),
-            Action::Complete => self.complete(&mut snapshot, id),
+            Action::Stop(intent) => self.stop(&mut self.snapshot(&[id])?, id, intent),
+            Action::Start(intent) => self.start(&mut self.snapshot(&[id])?, id, intent),
+            Action::Complete => self.complete(&mut self.snapshot(&[])?, id),
         }
-    }
-
-    fn journal(&mut self) -> Result<Vec<Entry>, Failure> {
-        self.store.read_with_journal().map(|(_, journal)| journal)
-    }
-
-    fn record(&mut self, entry: Entry) -> Result<(), Failure> {
-        let (mut stored, mut journal) = self.store.read_with_journal()?;
-        journal.push(entry);
-        stored.new_journal = Some(journal);
-        self.store.write(&stored)
-    }
-
-    fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
-        // `--back` has to work when a new image does not.
-        if check.is_going_back { Ok(BTreeMap::new()) } else { self.check_forward(ids, check) }
-    }
-
-    fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
-        self.perform_in(&self.snapshot(&[id])?, id, task)
     }
 
     /// A bootstrap Service leaves out a pod that is not ready, even if that is due to a sidecar.
-    fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure> {
+    fn check_ready(&self, id: BrokerId) -> Result<(), Failure> {
         match reason_not_ready(self.snapshot(&[id])?.pods.get(&id).unwrap_or(&Value::Null)) {
-            Some(reason) => Err(Failure::NotYet(format!("broker {id}: its pod is not ready: {reason}"))),
-            None => Ok(()),
+            Some(reason) => self.in_pod(id, |_| Err(Failure::NotYet(format!("its pod is not ready: {reason}")))),
+            None => self.check_is_changed(id),
         }
-    }
-
-    fn dns_cache_time(&self) -> Duration {
-        self.workload.inventory.dns_cache_time
-    }
-
-    fn repair(&mut self) -> Result<Option<String>, Failure> {
-        self.repair_template()
-    }
-
-    fn restore(&mut self) -> Result<Option<String>, Failure> {
-        self.restore_update_strategy()
     }
 }

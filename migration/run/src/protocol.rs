@@ -132,6 +132,8 @@ pub enum Request {
     /// Each of these two is the only request to a process in a broker's container.
     InPod(Box<PodTask>),
     ForwardSignal,
+    /// From a pod's launcher, before the node starts.
+    SwitchPod(serde_json::Value),
     /// From `kedge migrate host` to a copy of itself, which changes to the service's user. That starts another with the service's
     /// environment, which a privileged process must not get.
     EnterEnvironment(Box<Job>),
@@ -345,6 +347,8 @@ pub struct PodTask {
     pub setup: Setup,
     /// The settings are read from the running broker, and not from their saved copy.
     pub runs_original: bool,
+    /// In a rolling operation, the setup whose script the pod starts.
+    pub script: Option<Setup>,
     pub facts: PodFacts,
     pub task: Task,
 }

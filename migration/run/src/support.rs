@@ -7,7 +7,7 @@ use std::{path::Path, sync::Arc};
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_files::names::run::INVENTORY_FILE;
 use kedge_metadata_state::BrokerId;
-use kedge_plan::{procedure::Procedure, world::Failure};
+use kedge_plan::{procedure::Procedure, state::Direction, world::Failure};
 use kedge_support::{
     collection::Collection,
     limits::{Limits, within},
@@ -17,7 +17,7 @@ pub use crate::host::support::{LocalNode, collect_local};
 use crate::{
     connection::Connection,
     driver::hosts::assignments,
-    hosts::{Hosts as _, in_parallel},
+    hosts::in_parallel,
     inventory,
     kubernetes::{self, StatefulSet},
     protocol::{Assignment, Request, SupportRequest},
@@ -44,18 +44,21 @@ pub fn collect_hosts(
         };
         return in_parallel(assignments.iter(), ask).map(drop).map_err(ToolError::new);
     };
-    let (plan_dir, procedure) = (plan_dir.to_owned(), procedure.clone());
-    let open = move || {
-        let assign = |hosts| assignments(&plan_dir, &procedure, hosts).map_err(|error| Failure::Failed(error.0));
-        // The ID of a run is needed only for the lock.
-        let mut set = StatefulSet::open(&procedure, pods, String::new(), limits.source(), assign)?;
-        let run = set.inspect(&procedure.node_ids()).and_then(|nodes| Ok((nodes, set.journal()?)));
-        Ok::<_, Failure>((Arc::new(set), run))
-    };
-    let (set, run) = within(limits.source(), open).map_err(ToolError::new)?.map_err(ToolError::new)?;
-    let ask = |id: BrokerId| {
-        deliver(id, set.collect_support(id, &run, limits));
-        Ok(())
-    };
-    in_parallel(set.assignments().keys().map(|id| (id, *id)), ask).map(drop).map_err(ToolError::new)
+    pods.into_iter().try_for_each(|pods| {
+        let (plan_dir, procedure) = (plan_dir.to_owned(), procedure.clone());
+        let open = move || {
+            let assign = |hosts| assignments(&plan_dir, &procedure, hosts).map_err(|error| Failure::Failed(error.0));
+            // The ID and the direction of a run are needed only for its actions.
+            let set =
+                StatefulSet::open(&procedure, pods, (String::new(), Direction::Forward), limits.source(), assign)?;
+            let run = set.state_of_run();
+            Ok::<_, Failure>((Arc::new(set), run))
+        };
+        let (set, run) = within(limits.source(), open).map_err(ToolError::new)?.map_err(ToolError::new)?;
+        let ask = |id: BrokerId| {
+            deliver(id, set.collect_support(id, &run, limits));
+            Ok(())
+        };
+        in_parallel(set.ids().iter().map(|id| (id, *id)), ask).map(drop).map_err(ToolError::new)
+    })
 }

@@ -1,4 +1,4 @@
-# A pod for kedge migrate plan and kedge migrate run, with the rights that they need. See docs/run-kubernetes.md.
+# A pod for kedge migrate plan, kedge migrate run and kedge rolling, with the rights that they need. See docs/run-kubernetes.md.
 apiVersion: v1
 kind: ServiceAccount
 metadata: {name: kedge-migrate}

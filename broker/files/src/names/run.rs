@@ -41,6 +41,9 @@ names! { ON_HOST:
     ROLLING_CONTAINER_FILE = "rolling-container.json" in "{}", "In Docker: the description of a container that a rolling operation has stopped.";
     COMPOSE_FILE = "compose.override.yaml" in "{}", "In Docker: [the override for Compose](run-docker.md#compose).";
     LAUNCH_FILE = "launch.json" in "{}", "On Kubernetes: the user and the environment of the original process.";
+    SWITCHES_DIR = "switches" in "{}/",
+        "On Kubernetes: the scripts with which a pod applies the latest rolling operation before it starts, or takes it back.";
+    LAST_SWITCH_FILE = "last-switch" in "switches/{}", "The name of the script that has run last.";
     FILES_DIR = "files" in "{}/", "The directory in which the service's user may write.";
     MIGRATION_FILE = "migration.properties" in "files/{}",
         "A copy of the original properties file, with the overrides and the plan's settings.";

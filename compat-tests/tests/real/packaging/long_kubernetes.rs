@@ -1,7 +1,8 @@
 //! Runs `docs/kubernetes.md` as it is written, under load, in a real Kubernetes cluster. `scripts/kubernetes.sh` creates it and runs this.
-//! `run` does the same for `kedge migrate run`.
+//! `run` does the same for `kedge migrate run`, and `rolling` for `kedge rolling`.
 
 mod images;
+mod rolling;
 mod run;
 
 use std::{path::Path, process::Command};
@@ -18,11 +19,17 @@ const SKIPPED: i32 = 3;
 
 /// Runs the test of this name again, on a machine of a Kubernetes that ends with it; there, `work` is done.
 fn in_kubernetes(test: &str, work: impl FnOnce(&TestSite)) {
+    in_kubernetes_with(test, |_| (), work);
+}
+
+/// `write_images` adds images to the directory that it gets.
+fn in_kubernetes_with(test: &str, write_images: fn(&Path), work: impl FnOnce(&TestSite)) {
     let site = TestSite::new("kubernetes").unwrap();
     if std::env::var_os(INSIDE).is_some() {
         return work(&site);
     }
     images::write(&site.directory().join("images"));
+    write_images(&site.directory().join("images"));
     let mut script = Command::new(Path::new(MANIFESTS).join("../../kubernetes.sh"));
     let full_name = format!("packaging::long_kubernetes::{test}");
     script.arg(std::env::current_exe().unwrap()).args([&full_name, "--exact", "--nocapture"]).env(INSIDE, "1");

@@ -13,7 +13,7 @@ use super::{Settings, failed};
 use crate::{
     hosts::{Assignments, Hosts},
     inventory::{self, Host, InventoryError},
-    kubernetes::{self, StatefulSet},
+    kubernetes::{self, StatefulSet, StatefulSets},
     machines::Machines,
     protocol::Assignment,
 };
@@ -44,7 +44,11 @@ pub(super) fn open(settings: &Settings, procedure: &Procedure) -> Result<Box<dyn
     };
     let timeout = settings.options.timeout.max(REQUEST_TIMEOUT_MIN);
     Ok(match kubernetes::inventory::read(&file, procedure).map_err(invalid)? {
-        Some(pods) => Box::new(StatefulSet::open(procedure, pods, random_uuid().to_string(), timeout, assign)?),
+        Some(sets) => {
+            let (run_id, direction) = (random_uuid().to_string(), settings.options.direction);
+            let open = |set| StatefulSet::open(procedure, set, (run_id.clone(), direction), timeout, assign);
+            Box::new(StatefulSets::new(sets.into_iter().map(open).collect::<Result<_, _>>()?))
+        }
         None => {
             let hosts = inventory::read(&file, procedure).map_err(invalid)?;
             Box::new(Machines::open(procedure, assign(hosts)?, timeout)?)

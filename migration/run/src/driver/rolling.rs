@@ -147,6 +147,7 @@ impl Driver<'_> {
             }
             text += ".\n";
         }
+        text.extend(self.hosts.advice()?.map(|advice| advice + "\n"));
         if outcome == Outcome::NeedsApproval(StepName::UpgradeFeatures) {
             text += "The cluster can still return to Kedge. To give that up for the features of Apache Kafka 4, add: --approve \
                 upgrade-features\n";

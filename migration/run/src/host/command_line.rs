@@ -17,7 +17,7 @@ const CLASS_PATH_OPTIONS: [&str; 3] = ["-cp", "-classpath", "--class-path"];
 
 /// The command line of a broker or a controller.
 #[derive(Default)]
-pub(super) struct CommandLine {
+pub(crate) struct CommandLine {
     pub is_java: bool,
     pub file: Option<PathBuf>,
     pub overrides: BTreeMap<String, String>,
@@ -31,8 +31,18 @@ pub(super) struct CommandLine {
 }
 
 impl CommandLine {
+    /// How many words precede the program. A copy of Kedge on a pod's volume is started by its own loader.
+    pub(crate) fn loader_words(words: &[String]) -> usize {
+        if words.get(1).is_some_and(|word| word == "--library-path") { words.len().min(3) } else { 0 }
+    }
+
+    pub(crate) fn reads_only_environment(&self) -> bool {
+        self.reads_environment && self.file.is_none() && self.overrides.is_empty()
+    }
+
     /// None for any other program. Apache Kafka's start scripts have the main class among their arguments too.
-    pub(super) fn parse(words: &[String]) -> Option<CommandLine> {
+    pub(crate) fn parse(words: &[String]) -> Option<CommandLine> {
+        let words = &words[CommandLine::loader_words(words)..];
         let program = PathBuf::from(words.first()?);
         let is_java = program.file_name()? == "java";
         let first_argument = match words.get(1)?.as_str() {

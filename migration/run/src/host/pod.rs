@@ -14,6 +14,7 @@ use super::{
     json,
     process::NodeProcess,
     processes, refuse,
+    rolling::pod::RollingPod,
     saved_files::SavedFiles,
     saved_settings, script, service_user,
 };
@@ -32,7 +33,7 @@ pub(super) fn forward_signal() -> Result<(), HostError> {
 }
 
 pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
-    let PodTask { assignment, setup, runs_original, facts, task } = task;
+    let PodTask { assignment, setup, runs_original, script, facts, task } = task;
     let dir = assignment.node_dir();
     // The root file system may be read-only.
     let temporary = tempfile::tempdir_in(&dir).map_err(HostError::at(&dir))?;
@@ -48,11 +49,22 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
     if runs_original && !is_check {
         write_scripts(&assignment, &launch)?;
     }
+    let rolling = script.map(|script| RollingPod::find(&assignment, launch.clone(), script)).transpose()?;
+    rolling.iter().for_each(|pod| launch.clone_from(&pod.launch));
     let own =
         std::env::vars_os().filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)));
     launch.environment = own.chain(launch.environment).collect();
     launch.environment.insert("TMPDIR".to_owned(), temporary.path().display().to_string());
-    let mut output = service_user::enter_environment(Box::new(Job::new(assignment, launch, setup, task)))?;
+    let is_staging = matches!(task, Task::Stage(_));
+    let current_file = launch.properties_file.clone().filter(|_| rolling.is_some());
+    let job = Job { current_file, ..Job::new(assignment, launch, setup, task) };
+    let mut output = service_user::enter_environment(Box::new(job))?;
+    if let Some(pod) = rolling.filter(|_| is_check || is_staging) {
+        pod.review(&facts, &mut output.service)?;
+        if is_staging {
+            pod.stage()?;
+        }
+    }
     output.warnings.extend(warnings.into_iter().chain(saved.warning()));
     Ok(output)
 }

@@ -11,7 +11,9 @@
 //!
 //! The baseline is stored before the first stop, and is not renewed afterwards, so `--back` finds what the node had
 //! before the operation. `programs` chooses what the service starts, and `settings` edits the properties file.
+//! [`pod`] applies both on the volume of a pod.
 
+pub(crate) mod pod;
 pub(super) mod programs;
 pub(crate) mod settings;
 
@@ -64,6 +66,27 @@ struct Baseline {
     file: PathBuf,
     /// The entries that this file had for the keys that change.
     entries: settings::Entries,
+}
+
+impl Baseline {
+    /// Reads the node's properties file.
+    fn new(
+        change: &Change,
+        launch: &Launch,
+        process: ProcessId,
+        program: Program,
+        words: Vec<String>,
+        script: Option<(PathBuf, String)>,
+    ) -> Result<Baseline, HostError> {
+        let file = real_file(launch)?;
+        let content = file.as_ref().map_or(Ok(Vec::new()), |file| settings::read(launch, file))?;
+        let keys = match change {
+            Change::Configure { set, unset, .. } => set.union(unset).map(String::as_str).collect(),
+            _ => Vec::new(),
+        };
+        let entries = settings::entries(&content, keys.into_iter())?;
+        Ok(Baseline { process, program, words, script, image: None, file: file.unwrap_or_default(), entries })
+    }
 }
 
 /// The setup for which the service is ready.
@@ -180,21 +203,8 @@ impl RollingNode<'_> {
             },
             None => None,
         };
-        let file = real_file(launch)?;
-        let content = file.as_ref().map_or(Ok(Vec::new()), |file| settings::read(launch, file))?;
-        let keys = match self.change {
-            Change::Configure { set, unset, .. } => set.union(unset).map(String::as_str).collect(),
-            _ => Vec::new(),
-        };
-        Ok(Baseline {
-            process: process.id(),
-            program: self.program(&process, launch)?,
-            words: programs::absolute_words(&process, launch),
-            script,
-            image,
-            entries: settings::entries(&content, keys.into_iter())?,
-            file: file.unwrap_or_default(),
-        })
+        let (program, words) = (self.program(&process, launch)?, programs::absolute_words(&process, launch));
+        Ok(Baseline { image, ..Baseline::new(self.change, launch, process.id(), program, words, script)? })
     }
 
     /// Refuses a node to which the change cannot be applied, and says what will change. It writes nothing.

@@ -89,7 +89,15 @@ pub fn parse_apache_version(output: &str) -> Option<(u8, u8)> {
 /// The names of the files `kafka_SCALA-VERSION.jar` in a directory.
 fn broker_jars(dir: &Path) -> impl Iterator<Item = String> + use<> {
     let names = dir.read_dir().into_iter().flatten().filter_map(|entry| entry.ok()?.file_name().into_string().ok());
-    names.filter(|name| name.starts_with("kafka_") && name.ends_with(".jar"))
+    names.filter(|name| is_broker_jar(name))
+}
+
+pub(crate) fn is_broker_jar(name: &str) -> bool {
+    name.starts_with("kafka_") && name.ends_with(".jar")
+}
+
+pub(crate) fn version_of_jar(name: &str) -> Option<(u8, u8)> {
+    parse_apache_version(name.split_once('-')?.1)
 }
 
 pub fn has_broker_jar(dir: &Path) -> bool {
@@ -102,7 +110,7 @@ pub fn installed_version(home: &Path) -> Option<(u8, u8)> {
 }
 
 pub(super) fn version_of_libraries(dir: &Path) -> Option<(u8, u8)> {
-    broker_jars(dir).find_map(|name| parse_apache_version(name.split_once('-')?.1))
+    broker_jars(dir).find_map(|name| version_of_jar(&name))
 }
 
 /// The installation's own Log4j 2 file, into which the former levels are merged.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{steps::Setup, world::Failure};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     StatefulSet,
@@ -25,7 +25,7 @@ const ONLY_VERSION_CHECKED: &str =
     "Every pod is restarting, so kafka4.image was checked without the brokers' JVM options and plugin classes.";
 
 /// The distinct needs of the brokers. It is never empty, so that the image's version is checked even if no broker could be asked.
-fn java_needs(outputs: &BTreeMap<BrokerId, TaskOutput>) -> BTreeSet<JavaNeeds> {
+pub(super) fn java_needs(outputs: &BTreeMap<BrokerId, TaskOutput>) -> BTreeSet<JavaNeeds> {
     if outputs.is_empty() {
         return [JavaNeeds::default()].into();
     }
@@ -47,29 +47,13 @@ impl StatefulSet {
         self.check_changes_are_accepted(&snapshot, user)?;
         let trial = TrialPod::start(&self.kubectl, &self.workload, snapshot.template(), user)?;
 
-        // A pod that a run is restarting may end at any moment. It was checked before its stop.
-        let is_steady = |id: &BrokerId| match snapshot.stored.nodes.get(id) {
-            Some(node) => !node.is_restarting && self.is_running(&snapshot, *id),
-            None => true,
-        };
-        let steady = || ids.iter().filter(|id| is_steady(id)).map(|id| (id, *id));
-        let directory = &self.workload.directory;
-        let is_missing =
-            in_parallel(steady(), |id| self.in_pod(id, |shell| installation::is_missing(shell, directory)))?;
-        if is_missing.values().any(|it| *it) {
-            let kedge = Installation::read(&trial.kedge())?;
-            let targets = steady().filter(|(id, _)| is_missing[id]);
-            in_parallel(targets, |id| self.in_pod(id, |shell| kedge.write(shell, directory)))?;
-        }
-        let mut outputs = in_parallel(steady(), |id| {
+        let steady: Vec<BrokerId> = ids.iter().copied().filter(|id| self.is_steady(&snapshot, *id)).collect();
+        let copied = self.install(&steady, || trial.read_kedge())?;
+        let mut outputs = in_parallel(steady.iter().map(|id| (id, *id)), |id| {
             self.check_entrypoint(&snapshot, id)?;
             self.perform_in(&snapshot, id, Task::Check(check))
         })?;
-        for (_, output) in outputs.iter_mut().filter(|(id, _)| is_missing[id]) {
-            output
-                .warnings
-                .push(format!("For the checks, each pod has got a copy of Kedge in {}.", directory.display()));
-        }
+        self.warn_of_copies(&copied, &mut outputs);
         let inventory = &self.workload.inventory;
         if inventory.kafka_4_image.is_some() {
             let home = inventory.kafka_4_home.to_string_lossy();
@@ -88,14 +72,52 @@ impl StatefulSet {
     fn check_requirements(&self, snapshot: &Snapshot) -> Result<(), Failure> {
         let name = format!("service/{}", text(&snapshot.set["spec"]["serviceName"]));
         let service = self.kubectl.get(&name)?.ok_or_else(|| self.kubectl.missing(&name))?;
-        let obstacles = requirements::obstacles(&self.workload, snapshot, &service)?;
+        self.refuse_obstacles("a migration", &requirements::obstacles(&self.workload, snapshot, &service)?)
+    }
+
+    pub(super) fn refuse_obstacles(&self, purpose: &str, obstacles: &[String]) -> Result<(), Failure> {
         match obstacles.is_empty() {
             true => Ok(()),
             false => Err(Failure::Failed(format!(
-                "{} is not ready for a migration. See docs/run-kubernetes.md.\n- {}",
+                "{} is not ready for {purpose}. See docs/run-kubernetes.md.\n- {}",
                 self.name,
                 obstacles.join("\n- ")
             ))),
+        }
+    }
+
+    /// A pod that a run is restarting may end at any moment. It was checked before its stop.
+    pub(super) fn is_steady(&self, snapshot: &Snapshot, id: BrokerId) -> bool {
+        match snapshot.stored.nodes.get(&id) {
+            Some(node) => !node.is_restarting && self.is_running(snapshot, id),
+            // The engine goes forward only once such a pod runs.
+            None => !self.is_rolling() || self.is_running(snapshot, id),
+        }
+    }
+
+    /// Copies Kedge to the volumes that lack it, and returns their nodes.
+    pub(super) fn install(
+        &self,
+        ids: &[BrokerId],
+        read: impl FnOnce() -> Result<Installation, Failure>,
+    ) -> Result<Vec<BrokerId>, Failure> {
+        let directory = &self.workload.directory;
+        let is_missing = |id| self.in_pod(id, |shell| installation::is_missing(shell, directory));
+        let is_missing = in_parallel(ids.iter().map(|id| (id, *id)), is_missing)?;
+        let targets: Vec<BrokerId> = ids.iter().copied().filter(|id| is_missing[id]).collect();
+        if !targets.is_empty() {
+            let kedge = read()?;
+            in_parallel(targets.iter().map(|id| (id, *id)), |id| {
+                self.in_pod(id, |shell| kedge.write(shell, directory))
+            })?;
+        }
+        Ok(targets)
+    }
+
+    pub(super) fn warn_of_copies(&self, ids: &[BrokerId], outputs: &mut BTreeMap<BrokerId, TaskOutput>) {
+        let directory = self.workload.directory.display();
+        for (_, output) in outputs.iter_mut().filter(|(id, _)| ids.contains(id)) {
+            output.warnings.push(format!("For the checks, each pod has got a copy of Kedge in {directory}."));
         }
     }
 
@@ -103,15 +125,23 @@ impl StatefulSet {
         let last = if self.workload.inventory.kafka_4_image.is_some() { Setup::Apache4 } else { Setup::KedgeKraft };
         for setup in [Setup::Migration, last] {
             let setups = self.workload.inventory.pods.values().map(|pod| (pod.clone(), setup)).collect();
-            let wanted = self.workload.with_setups(snapshot.template(), &setups, user)?;
-            let accepted = self.set_template(&snapshot.set, &wanted, Mode::DryRun)?;
-            if !self.workload.starts_the_same(&accepted["spec"]["template"], &wanted) {
-                return Err(Failure::Failed(format!(
-                    "An admission webhook would change the image, the command, the probes or the user that a run gives {}.",
-                    self.name
-                )));
-            }
+            self.check_template_is_accepted(snapshot, &self.workload.with_setups(snapshot.template(), &setups, user)?)?;
         }
+        self.check_may_delete(snapshot)
+    }
+
+    pub(super) fn check_template_is_accepted(&self, snapshot: &Snapshot, wanted: &Value) -> Result<(), Failure> {
+        let accepted = self.set_template(&snapshot.set, wanted, Mode::DryRun)?;
+        match self.workload.starts_the_same(&accepted["spec"]["template"], wanted) {
+            true => Ok(()),
+            false => Err(Failure::Failed(format!(
+                "An admission webhook would change the image, the command, the probes or the user that a run gives {}.",
+                self.name
+            ))),
+        }
+    }
+
+    pub(super) fn check_may_delete(&self, snapshot: &Snapshot) -> Result<(), Failure> {
         let running = snapshot.pods.iter().find(|(id, _)| self.is_running(snapshot, **id));
         running.map_or(Ok(()), |(_, pod)| self.kubectl.delete(pod, json!({"dryRun": ["All"]})))
     }

@@ -9,6 +9,7 @@ use kedge_plan::world::Failure;
 use serde_json::{Value, json};
 
 use super::{
+    installation::Installation,
     kubectl::{Kubectl, Shell},
     objects::{Lifecycle, is_provided, items, lifecycle, named, text},
     template::{KEDGE_IN_IMAGE, User, WAIT_FOR_SIGNAL, Workload},
@@ -46,8 +47,7 @@ fn pick(object: &Value, keys: &[&str]) -> Value {
 }
 
 /// It has none of the brokers' labels, so no Service selects it. The mounts stay, because they may hide files of an image.
-fn manifest(workload: &Workload, template: &Value, user: User) -> Value {
-    let inventory = &workload.inventory;
+fn manifest(workload: &Workload, template: &Value, user: User, kedge: &str, kafka_4: Option<&str>) -> Value {
     let mut common = pick(workload.container(template), &CONTAINER_FIELDS);
     user.apply_to(&mut common);
     common["command"] = json!(["/bin/sh", "-c", WAIT_FOR_SIGNAL]);
@@ -66,13 +66,13 @@ fn manifest(workload: &Workload, template: &Value, user: User) -> Value {
             volumes.push(volume);
         }
     }
-    let container = |(name, image): (&str, Option<&String>)| {
+    let container = |(name, image): (&str, Option<&str>)| {
         let mut container = common.clone();
         container["name"] = name.into();
-        container["image"] = image?.as_str().into();
+        container["image"] = image?.into();
         Some(container)
     };
-    let images = [(KEDGE, Some(&inventory.kedge_image)), (KAFKA_4, inventory.kafka_4_image.as_ref())];
+    let images = [(KEDGE, Some(kedge)), (KAFKA_4, kafka_4)];
     let mut spec = pick(&template["spec"], &POD_FIELDS);
     spec["affinity"] = pick(&template["spec"]["affinity"], &["nodeAffinity"]);
     spec["containers"] = images.into_iter().filter_map(container).collect();
@@ -148,8 +148,10 @@ impl<'a> TrialPod<'a> {
         template: &Value,
         user: User,
     ) -> Result<Self, Failure> {
-        let trial = TrialPod { kubectl, pod: kubectl.create(&manifest(workload, template, user))? };
-        trial.wait_for(KEDGE)?;
+        let inventory = &workload.inventory;
+        let pod = manifest(workload, template, user, &inventory.kedge_image, inventory.kafka_4_image.as_deref());
+        let trial = TrialPod { kubectl, pod: kubectl.create(&pod)? };
+        trial.wait_for(KEDGE, "the kedge.image of the inventory")?;
         let version = trial.kedge().text(r#""$1" --version 2>&1 || true"#, &[KEDGE_IN_IMAGE])?;
         if !version.split_whitespace().any(|word| word == VERSION) {
             return Err(Failure::Failed(format!(
@@ -157,9 +159,25 @@ impl<'a> TrialPod<'a> {
             )));
         }
         if workload.inventory.kafka_4_image.is_some() {
-            trial.wait_for(KAFKA_4)?;
+            trial.wait_for(KAFKA_4, "the kafka4.image of the inventory")?;
         }
         Ok(trial)
+    }
+
+    /// Succeeds if the template's image starts.
+    pub(super) fn start_own_image(
+        kubectl: &'a Kubectl,
+        workload: &Workload,
+        template: &Value,
+        user: User,
+    ) -> Result<Self, Failure> {
+        let pod = kubectl.create(&manifest(workload, template, user, workload.image(template), None))?;
+        let trial = TrialPod { kubectl, pod };
+        trial.wait_for(KEDGE, "the image and the variables of the StatefulSet").map(|()| trial)
+    }
+
+    pub(super) fn read_kedge(&self) -> Result<Installation, Failure> {
+        Installation::read(&self.kedge())
     }
 
     pub(super) fn check_kafka_4(&self, home: &str, needs: &JavaNeeds) -> Result<(), Failure> {
@@ -175,7 +193,7 @@ impl<'a> TrialPod<'a> {
         self.shell(KEDGE)
     }
 
-    fn wait_for(&self, container: &str) -> Result<(), Failure> {
+    fn wait_for(&self, container: &str, image: &str) -> Result<(), Failure> {
         let name = format!("pod/{}", text(&self.pod["metadata"]["name"]));
         let began = Instant::now();
         let reason = loop {
@@ -187,7 +205,7 @@ impl<'a> TrialPod<'a> {
                 _ => std::thread::sleep(POLL_INTERVAL),
             }
         };
-        Err(Failure::Failed(format!("A pod with the {container}.image of the inventory does not start: {reason}")))
+        Err(Failure::Failed(format!("A pod with {image} does not start: {reason}")))
     }
 }
 

@@ -8,15 +8,14 @@ use std::{
 use bytes::Bytes;
 use kedge_plan::world::Failure;
 
-use super::{
-    kubectl::Shell,
-    template::{BINARY_VARIABLE, KEDGE_IN_IMAGE},
-};
+use super::{kubectl::Shell, template::KEDGE_IN_IMAGE};
 use crate::protocol::VERSION;
 
+/// Set where the image has Kedge, which then takes the place of the copy on the volume.
+pub(crate) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
 const WRAPPER: &str = "kedge.sh";
 /// Prints `installed`, the log directory that would contain the copy, or nothing.
-const LOOK: &str = r#"if "$1" --version >/dev/null 2>&1; then echo installed; exit; fi
+const LOOK: &str = r#"if KEDGE_RUN_BINARY= "$1" --version >/dev/null 2>&1; then echo installed; exit; fi
 dir=$1
 while [ -n "$dir" ]; do
     if [ -e "$dir/meta.properties" ]; then echo "$dir"; exit; fi
@@ -37,7 +36,11 @@ pub(super) struct Installation(BTreeMap<String, Bytes>);
 
 /// The program that starts the copy.
 pub(super) fn path(directory: &Path) -> PathBuf {
-    directory.join(format!("kedge-{VERSION}")).join(WRAPPER)
+    path_of_version(directory, VERSION)
+}
+
+pub(crate) fn path_of_version(directory: &Path, version: &str) -> PathBuf {
+    directory.join(format!("kedge-{version}")).join(WRAPPER)
 }
 
 pub(super) fn is_missing(broker: &Shell<'_>, directory: &Path) -> Result<bool, Failure> {

@@ -6,15 +6,23 @@ use kedge_config::{Properties, kraft::property_line};
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{procedure::Procedure, steps::Target};
 
-use crate::inventory::{InventoryError, Key, NodeKeys};
+use crate::inventory::{
+    BOOTSTRAP_CONTROLLERS, BOOTSTRAP_SERVERS, CLUSTER_ID, InventoryError, Key, NodeKeys, bootstrap_line,
+};
 
-const KEYS: [Key; 12] = [
+/// The pod of each node.
+type Pods = BTreeMap<BrokerId, String>;
+
+const KEYS: [Key; 15] = [
+    (CLUSTER_ID, "", "The ID of the cluster."),
+    (BOOTSTRAP_SERVERS, "", "The brokers through which kedge rolling finds the cluster."),
+    (BOOTSTRAP_CONTROLLERS, "", "The controllers, if the brokers do not list them."),
     ("connection", "kubectl", "kubectl, for brokers in a StatefulSet."),
     ("kubectl.context", "", "By default, kubectl uses its current context."),
     ("namespace", "", "The namespace of the brokers."),
     ("container", "", "The broker's container, if a pod has several."),
     ("entrypoint", "", "The command of the brokers' present image, if the StatefulSet sets no command."),
-    ("kedge.image", "", "Required: the image of Kedge, of the same version as on this machine."),
+    ("kedge.image", "", "Required for a migration and for an upgrade: the image of the Kedge on this machine."),
     ("kafka4.image", "", "Required for --to apache-4: an image of Apache Kafka 4."),
     ("kafka4.home", "/opt/kafka", "The installation in that image."),
     ("directory", "", "Where each pod keeps the new files. The default is kedge-run in its first volume claim."),
@@ -24,7 +32,7 @@ const KEYS: [Key; 12] = [
         "When Kubernetes kills a stopping pod. The default is one day. Required with sidecars.",
     ),
     ("dns.cache.seconds", "40", "How long brokers and clients may keep the old IP address of a pod."),
-    ("pod", "", "The pod of each broker. These names come from the cluster, so check them."),
+    ("pod", "", "The pod of each node. These names come from the cluster, so check them."),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,7 +48,7 @@ pub struct Inventory {
     pub directory: Option<PathBuf>,
     pub stop_timeout_seconds: Option<u32>,
     pub dns_cache_time: Duration,
-    pub pods: BTreeMap<BrokerId, String>,
+    pub pods: Pods,
 }
 
 fn is_dns_label(name: &str) -> bool {
@@ -53,20 +61,30 @@ fn stateful_set_of(pod: &str) -> Option<&str> {
     (is_dns_label(pod) && ordinal.parse::<u32>().is_ok()).then_some(name)
 }
 
-/// The file that `kedge migrate plan` writes if every broker has a name of the form `POD.SERVICE.NAMESPACE.svc`.
+/// The file that `kedge migrate plan` or `kedge rolling inventory` writes if every broker has a name of the form
+/// `POD.SERVICE.NAMESPACE.svc`.
 pub fn template(procedure: &Procedure) -> Option<String> {
+    let is_rolling = procedure.rolling.is_some();
     let mut pods = String::new();
     let mut namespace = "";
-    for (id, node) in procedure.nodes.iter().filter(|(_, node)| node.is_broker()) {
+    for (id, node) in procedure.nodes.iter().filter(|(_, node)| node.is_broker() || is_rolling) {
         let labels: Vec<&str> = node.host.split('.').collect();
-        let [pod, _, own_namespace, "svc", ..] = labels[..] else { return None };
-        namespace = own_namespace;
-        pods += &property_line(&format!("node.{id}.pod"), pod);
+        match labels[..] {
+            [_, _, own_namespace, "svc", ..] if node.is_broker() => namespace = own_namespace,
+            _ if node.is_broker() => return None,
+            // Only the nodes use a controller's name, so it is often shorter.
+            _ => {}
+        }
+        pods += &property_line(&format!("node.{id}.pod"), labels[0]);
     }
+    let command = if is_rolling { "rolling" } else { "migrate run" };
     let mut text =
-        "# Complete this file before you run kedge migrate run. docs/run-kubernetes.md explains it.\n".to_owned();
+        format!("# Complete this file before you run kedge {command}. docs/run-kubernetes.md explains it.\n");
     for (key, default, comment) in KEYS {
         let lines = match key {
+            CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if is_rolling => bootstrap_line(key, procedure),
+            CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS => continue,
+            "entrypoint" if is_rolling => continue,
             "namespace" => property_line(key, namespace),
             "pod" => pods.clone(),
             _ => property_line(key, default),
@@ -76,8 +94,8 @@ pub fn template(procedure: &Procedure) -> Option<String> {
     Some(text)
 }
 
-/// None if the file is for other hosts.
-pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Inventory>, InventoryError> {
+/// One for each StatefulSet, in the order of their names. A migration has only one. None if the file is for other hosts.
+pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Vec<Inventory>>, InventoryError> {
     if file.get("connection").map(str::trim) != Some("kubectl") {
         return Ok(None);
     }
@@ -85,44 +103,64 @@ pub fn read(file: &Properties, procedure: &Procedure) -> Result<Option<Inventory
         return Err(InventoryError::NotForKubernetes);
     }
     let is_known = |key: &str| {
-        KEYS.iter().any(|(known, ..)| *known == key) || procedure.nodes.keys().any(|id| key == format!("node.{id}.pod"))
+        let is_of_node = |id: &BrokerId| matches!(key.strip_prefix(&format!("node.{id}.")), Some("pod" | "container"));
+        KEYS.iter().any(|(known, ..)| *known == key) || procedure.nodes.keys().any(is_of_node)
     };
     if let Some((key, _)) = file.iter().find(|(key, _)| !is_known(key)) {
         return Err(InventoryError::UnknownKey(key.to_owned()));
     }
-    let (stateful_set, pods) = read_pods(file, procedure)?;
+    let sets = read_pods(file, procedure)?.into_iter().map(|(name, pods)| read_set(file, procedure, name, pods));
+    sets.collect::<Result<_, _>>().map(Some)
+}
+
+fn read_set(
+    file: &Properties,
+    procedure: &Procedure,
+    stateful_set: String,
+    pods: Pods,
+) -> Result<Inventory, InventoryError> {
     let keys = NodeKeys { known: &KEYS, file, node_id: None };
     let optional = |key: &str| Some(keys.get(key).to_owned()).filter(|value| !value.is_empty());
-    let image = |key| keys.image(key);
+    // Which images a rolling operation needs depends on the StatefulSet.
+    let image = |key| (procedure.rolling.is_none() || optional(key).is_some()).then(|| keys.image(key)).transpose();
+    let own_container = pods.keys().find_map(|id| file.get(&format!("node.{id}.container")));
     let is_timeout = |value: &str| value.is_empty() || value.parse::<u32>().is_ok_and(|seconds| seconds > 0);
     let dns_seconds = keys.checked("dns.cache.seconds", "a number", |value| value.parse::<u32>().is_ok())?;
-    Ok(Some(Inventory {
+    Ok(Inventory {
         context: optional("kubectl.context"),
         namespace: keys.checked("namespace", "the name of a namespace", is_dns_label)?,
         stateful_set,
-        container: optional("container"),
+        container: own_container.map(|name| name.trim().to_owned()).or_else(|| optional("container")),
         entrypoint: keys.get("entrypoint").split_whitespace().map(str::to_owned).collect(),
-        kedge_image: image("kedge.image")?,
-        kafka_4_image: (procedure.target == Target::Apache4).then(|| image("kafka4.image")).transpose()?,
+        kedge_image: image("kedge.image")?.unwrap_or_default(),
+        kafka_4_image: if procedure.target == Target::Apache4 { image("kafka4.image")? } else { None },
         kafka_4_home: keys.path("kafka4.home")?.into(),
         directory: keys.optional_path("directory")?.map(PathBuf::from),
         stop_timeout_seconds: keys.checked("stop.timeout.seconds", "a positive number", is_timeout)?.parse().ok(),
         dns_cache_time: Duration::from_secs(dns_seconds.parse().expect("it was checked")),
         pods,
-    }))
+    })
 }
 
-/// The name of the StatefulSet, and the pod of each broker.
-fn read_pods(file: &Properties, procedure: &Procedure) -> Result<(String, BTreeMap<BrokerId, String>), InventoryError> {
-    let mut pods: BTreeMap<BrokerId, String> = BTreeMap::new();
+/// The pods of each StatefulSet.
+fn read_pods(file: &Properties, procedure: &Procedure) -> Result<BTreeMap<String, Pods>, InventoryError> {
+    let expected = match procedure.rolling {
+        Some(_) => "a pod of its own, in a StatefulSet",
+        None => "a pod of its own, in the same StatefulSet as the other brokers",
+    };
+    let mut sets: BTreeMap<String, Pods> = BTreeMap::new();
     for &id in procedure.nodes.keys() {
-        let keys = NodeKeys { known: &KEYS, file, node_id: Some(id) };
-        let pod = keys.checked("pod", "a pod of its own, in the same StatefulSet as the other brokers", |pod| {
-            let set = stateful_set_of(pod);
-            set.is_some() && pods.values().all(|other| other != pod && stateful_set_of(other) == set)
-        })?;
-        pods.insert(id, pod);
+        let pod =
+            NodeKeys { known: &KEYS, file, node_id: Some(id) }.checked(
+                "pod",
+                expected,
+                |pod| match stateful_set_of(pod).map(|set| sets.get(set)) {
+                    Some(Some(pods)) => pods.values().all(|other| other != pod),
+                    Some(None) => sets.is_empty() || procedure.rolling.is_some(),
+                    None => false,
+                },
+            )?;
+        sets.entry(stateful_set_of(&pod).expect("it was checked").to_owned()).or_default().insert(id, pod);
     }
-    let name = pods.values().find_map(|pod| stateful_set_of(pod)).expect("a plan has a broker").to_owned();
-    Ok((name, pods))
+    Ok(sets)
 }

@@ -44,10 +44,6 @@ pub(super) fn obstacles(workload: &Workload, snapshot: &Snapshot, service: &Valu
     let is_untouched = snapshot.stored.original.is_none();
     let conditions = [
         (
-            spec["replicas"] != inventory.pods.len(),
-            format!("It has {} replicas, but the plan has {} brokers. Start all brokers, and write the plan again.", spec["replicas"], inventory.pods.len()),
-        ),
-        (
             spec["podManagementPolicy"] != "Parallel",
             "Set its podManagementPolicy to Parallel. Otherwise the first voter would wait for pods that are never created.".to_owned(),
         ),
@@ -60,11 +56,6 @@ pub(super) fn obstacles(workload: &Workload, snapshot: &Snapshot, service: &Valu
             "It sets no command. Set entrypoint in the inventory to the command of its image.".to_owned(),
         ),
         (
-            snapshot.pods.values().any(has_sidecars) && inventory.stop_timeout_seconds.is_none(),
-            "A sidecar that ignores SIGTERM would keep its pod from restarting. Set stop.timeout.seconds in the inventory to more \
-             than a broker needs to shut down.".to_owned(),
-        ),
-        (
             !snapshot.pods.values().all(is_persistent),
             format!("{} is not on a volume claim of the pod's own. Set directory in the inventory.", directory.display()),
         ),
@@ -73,5 +64,27 @@ pub(super) fn obstacles(workload: &Workload, snapshot: &Snapshot, service: &Valu
             "Some pods do not have its present template. Finish that rollout first.".to_owned(),
         ),
     ];
-    Ok(conditions.into_iter().filter_map(|(applies, advice)| applies.then_some(advice)).collect())
+    let own = conditions.into_iter().filter_map(|(applies, advice)| applies.then_some(advice));
+    Ok(obstacles_to_restarts(workload, snapshot).into_iter().chain(own).collect())
+}
+
+/// Those that a migration and a rolling operation have in common.
+pub(super) fn obstacles_to_restarts(workload: &Workload, snapshot: &Snapshot) -> Vec<String> {
+    let (inventory, replicas) = (&workload.inventory, &snapshot.set["spec"]["replicas"]);
+    let (source, remedy) = match snapshot.stored.rolling {
+        Some(_) => ("inventory", "Give each pod a line node.ID.pod there."),
+        None => ("plan", "Start all brokers, and write the plan again."),
+    };
+    let conditions = [
+        (
+            *replicas != inventory.pods.len(),
+            format!("It has {replicas} replicas, but the {source} has {} nodes in it. {remedy}", inventory.pods.len()),
+        ),
+        (
+            snapshot.pods.values().any(has_sidecars) && inventory.stop_timeout_seconds.is_none(),
+            "A sidecar that ignores SIGTERM would keep its pod from restarting. Set stop.timeout.seconds in the inventory to more \
+             than a broker needs to shut down.".to_owned(),
+        ),
+    ];
+    conditions.into_iter().filter_map(|(applies, advice)| applies.then_some(advice)).collect()
 }

@@ -8,6 +8,7 @@ use serde_json::Value;
 
 use super::{
     objects::{Lifecycle, lifecycle, text},
+    operation::RollingSet,
     stored::Stored,
     template::{Setups, Workload},
 };
@@ -15,6 +16,8 @@ use super::{
 pub(super) struct Snapshot {
     pub set: Value,
     pub stored: Stored,
+    /// In a migration, the state of the latest rolling operation. In such an operation, that of the migration.
+    pub other: Option<Stored>,
     /// Those that were asked for and exist.
     pub pods: BTreeMap<BrokerId, Value>,
 }
@@ -24,7 +27,20 @@ impl Snapshot {
         &self.set["spec"]["template"]
     }
 
+    /// None in a migration.
+    pub(super) fn rolling<'a>(&'a self, workload: &'a Workload) -> Option<RollingSet<'a>> {
+        Some(RollingSet { workload, snapshot: self, operation: self.stored.rolling.as_ref()? })
+    }
+
+    /// What a pod runs.
+    pub(super) fn setup_of(&self, workload: &Workload, id: BrokerId, pod: &Value) -> Result<Setup, Failure> {
+        self.rolling(workload).map_or_else(|| workload.setup_of(pod), |set| set.setup_of(id, pod))
+    }
+
     pub(super) fn wanted_template(&self, workload: &Workload) -> Result<Value, Failure> {
+        if let Some(set) = self.rolling(workload) {
+            return set.wanted_template();
+        }
         let pods = workload.inventory.pods.iter();
         let setups: Setups = pods.map(|(id, pod)| (pod.clone(), self.stored.setup(*id))).collect();
         match self.stored.original.as_ref().filter(|_| !self.stored.needs_original_template()) {
@@ -38,10 +54,16 @@ impl Snapshot {
         self.set["spec"]["updateStrategy"]["type"] == "OnDelete"
     }
 
+    /// Whether Kubernetes would restart pods that the run has to restart.
+    pub(super) fn has_wrong_strategy(&self, workload: &Workload) -> bool {
+        let needs_manual = self.rolling(workload).is_none_or(|set| set.needs_manual_updates());
+        needs_manual && !self.stored.nodes.is_empty() && !self.is_manual()
+    }
+
     /// Whether every pod would start its intended setup, and Kubernetes restarts none by itself.
     pub(super) fn is_configured(&self, workload: &Workload) -> Result<bool, Failure> {
-        let is_manual = self.stored.nodes.is_empty() || self.is_manual();
-        Ok(is_manual && workload.starts_the_same(self.template(), &self.wanted_template(workload)?))
+        let wanted = self.wanted_template(workload)?;
+        Ok(!self.has_wrong_strategy(workload) && workload.starts_the_same(self.template(), &wanted))
     }
 
     /// A pod that has not started may never start. So only the run that has asked for it waits, and a later one can replace it.
@@ -52,7 +74,7 @@ impl Snapshot {
         if stopping == Some(text(&pod["metadata"]["uid"])) {
             return Ok(Process::Stopping);
         }
-        Ok(match (lifecycle(pod, &workload.container), workload.setup_of(pod)?) {
+        Ok(match (lifecycle(pod, &workload.container), self.setup_of(workload, id, pod)?) {
             (Lifecycle::Starting, _) => not_started,
             (Lifecycle::Terminating, _) => Process::Changing,
             (Lifecycle::Failed(_), _) | (Lifecycle::Running(_), Setup::Stopped) => Process::None,

@@ -8,13 +8,13 @@ use std::{
     time::Instant,
 };
 
-use kedge_plan::{state::Entry, world::Failure};
+use kedge_plan::{procedure::Procedure, state::Entry, world::Failure};
 use serde_json::{Value, json};
 
 use super::{
     kubectl::{Kubectl, Mode},
     objects::text,
-    stored::{Stored, Unusable},
+    stored::{MIGRATION_KEYS, ROLLING_KEYS, Stored, Unusable},
 };
 use crate::{
     protocol::{HEARTBEAT_INTERVAL, SESSION_TIMEOUT},
@@ -33,7 +33,7 @@ pub(super) struct Store {
     kubectl: Kubectl,
     /// Such as `configmap/kafka-kedge-run`.
     pub name: String,
-    stamp: Stamp,
+    procedure: Procedure,
     run_id: Value,
     lock: Option<Lock>,
     /// The last version that another holder has written, and when this run first saw it. The machines' clocks may differ.
@@ -41,13 +41,16 @@ pub(super) struct Store {
 }
 
 impl Store {
-    pub(super) fn new(kubectl: Kubectl, stateful_set: &str, plan_id: String, run_id: String) -> Store {
+    pub(super) fn new(kubectl: Kubectl, stateful_set: &str, procedure: &Procedure, run_id: String) -> Store {
         let name = format!("configmap/{stateful_set}-kedge-run");
-        Store { kubectl, name, stamp: Stamp::new(plan_id), run_id: run_id.into(), lock: None, last_heartbeat: None }
+        Store { kubectl, name, procedure: procedure.clone(), run_id: run_id.into(), lock: None, last_heartbeat: None }
     }
 
     /// False if another run has the lock.
     pub(super) fn try_lock(&mut self) -> Result<bool, Failure> {
+        if self.lock.is_some() {
+            return Ok(true);
+        }
         let before = self.kubectl.get(&self.name)?;
         let taken = match &before {
             None => self.kubectl.create(&json!({
@@ -69,6 +72,14 @@ impl Store {
             Err(failure) => return Err(failure),
         }
         Ok(self.lock.is_some())
+    }
+
+    /// Lets the lock of a killed run expire, without taking it.
+    pub(super) fn watch_lock(&mut self) -> Result<(), Failure> {
+        if let Some(object) = self.kubectl.get(&self.name)? {
+            self.is_free(&object);
+        }
+        Ok(())
     }
 
     fn is_free(&mut self, object: &Value) -> bool {
@@ -100,7 +111,25 @@ impl Store {
         if self.lock.is_some() && data["holder"] != self.run_id {
             return Err(Failure::Failed(format!("This run has lost its lock in {}.", self.name)));
         }
-        Stored::parse(data, &self.stamp).map_err(|reason| self.failure(reason))
+        let stored = match self.procedure.rolling {
+            Some(_) => Stored::parse_rolling(data, &self.procedure),
+            None => Stored::parse(data, &Stamp::new(self.procedure.id.clone())),
+        };
+        stored.map_err(|reason| self.failure(reason))
+    }
+
+    /// In a migration, the state of the latest rolling operation, and the reverse.
+    pub(super) fn parse_other(&self, object: Option<&Value>) -> Result<Option<Stored>, Failure> {
+        let keys = if self.procedure.rolling.is_some() { MIGRATION_KEYS } else { ROLLING_KEYS };
+        Stored::parse_any(object.map_or(&Value::Null, |object| &object["data"]), keys).map_err(|it| self.failure(it))
+    }
+
+    /// The state and the journal of the latest rolling operation, whichever that is.
+    pub(super) fn read_latest(&self) -> Result<Option<(Stored, Vec<Entry>)>, Failure> {
+        let data = &self.kubectl.get(&self.name)?.unwrap_or_default()["data"];
+        let with_journal = |stored: Stored| stored.journal(data).map(|journal| (stored, journal));
+        let latest = Stored::parse_any(data, ROLLING_KEYS).and_then(|stored| stored.map(with_journal).transpose());
+        latest.map_err(|reason| self.failure(reason))
     }
 
     fn failure(&self, reason: Unusable) -> Failure {
@@ -109,6 +138,7 @@ impl Store {
                 "Another plan has changed this StatefulSet. Continue with that plan, or take it back with --back."
                     .to_owned()
             }
+            Unusable::OtherOperation(command) => format!("Another operation has begun on this StatefulSet: {command}."),
             Unusable::Unreadable => format!("{} is damaged, or was written by a later version of Kedge.", self.name),
         })
     }
@@ -120,8 +150,8 @@ impl Store {
         Ok((stored, journal))
     }
 
-    fn set(&self, changes: &[(&str, Value)]) -> Result<Value, Failure> {
-        let changes: Vec<(&str, &Value)> = changes.iter().map(|(pointer, value)| (*pointer, value)).collect();
+    fn set(&self, changes: &[(String, Value)]) -> Result<Value, Failure> {
+        let changes: Vec<(&str, &Value)> = changes.iter().map(|(pointer, value)| (pointer.as_str(), value)).collect();
         self.kubectl.patch(&self.name, &[(HOLDER, &self.run_id)], &changes, Mode::Execute)
     }
 
@@ -136,8 +166,8 @@ impl Drop for Store {
         let Some(Lock { keep_beating, heartbeats }) = self.lock.take() else { return };
         drop(keep_beating);
         let _ = heartbeats.join();
-        if let Ok(object) = self.set(&[(HOLDER, "".into())])
-            && object["data"]["state"].is_null()
+        if let Ok(object) = self.set(&[(HOLDER.to_owned(), "".into())])
+            && [MIGRATION_KEYS, ROLLING_KEYS].iter().all(|[state, _]| object["data"][state].is_null())
         {
             let unchanged = json!({"preconditions": {"resourceVersion": object["metadata"]["resourceVersion"]}});
             let _ = self.kubectl.delete(&object, unchanged);

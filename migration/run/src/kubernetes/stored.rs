@@ -4,14 +4,19 @@ use std::collections::BTreeMap;
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
+    procedure::Procedure,
     state::{Entry, Intent, is_taken_back},
     steps::Setup,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::template::User;
+use super::{operation::Operation, template::User};
 use crate::stamp::{ParsedState, Stamp};
+
+/// The keys of the ConfigMap for a state and its journal. A rolling operation has its own, so that a plan can continue after it.
+pub(super) const MIGRATION_KEYS: [&str; 2] = ["state", "journal"];
+pub(super) const ROLLING_KEYS: [&str; 2] = ["rolling", "rolling-journal"];
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct StoredNode {
@@ -34,14 +39,21 @@ pub(super) struct Stored {
     pub stamp: Stamp,
     pub original: Option<Original>,
     pub nodes: BTreeMap<BrokerId, StoredNode>,
-    /// The journal, if the next write has to replace the key `journal`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rolling: Option<Operation>,
+    /// The journal, if the next write has to replace its key.
     #[serde(skip)]
     pub new_journal: Option<Vec<Entry>>,
+    /// What a rolling operation would restore no longer fits a StatefulSet that a migration changes.
+    #[serde(skip)]
+    pub forgets_rolling: bool,
 }
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Unusable {
     OtherPlan,
+    /// With its command.
+    OtherOperation(String),
     Unreadable,
 }
 
@@ -49,7 +61,7 @@ impl Stored {
     /// Reads the `data` of the ConfigMap. The journal has its own key, because polls do not need it.
     pub(super) fn parse(data: &Value, stamp: &Stamp) -> Result<Stored, Unusable> {
         let new = Stored { stamp: stamp.clone(), new_journal: Some(Vec::new()), ..Stored::default() };
-        let Some(state) = data["state"].as_str() else { return Ok(new) };
+        let Some(state) = data[MIGRATION_KEYS[0]].as_str() else { return Ok(new) };
         match stamp.parse(state, |stored: &Stored| &stored.stamp) {
             ParsedState::ThisPlan(stored) => Ok(stored),
             ParsedState::OtherPlan(stored) if stored.nodes.is_empty() && is_taken_back(&stored.journal(data)?) => {
@@ -60,17 +72,52 @@ impl Stored {
         }
     }
 
+    /// The state in one of the keys, whichever plan or operation it belongs to.
+    pub(super) fn parse_any(data: &Value, [key, _]: [&str; 2]) -> Result<Option<Stored>, Unusable> {
+        let Some(state) = data[key].as_str().filter(|state| !state.is_empty()) else { return Ok(None) };
+        match Stamp::new(String::new()).parse(state, |stored: &Stored| &stored.stamp) {
+            ParsedState::ThisPlan(stored) | ParsedState::OtherPlan(stored) => Ok(Some(stored)),
+            ParsedState::Unreadable => Err(Unusable::Unreadable),
+        }
+    }
+
+    /// The state of a rolling operation. A new one inherits an update strategy that could not be restored yet.
+    pub(super) fn parse_rolling(data: &Value, procedure: &Procedure) -> Result<Stored, Unusable> {
+        let latest = Stored::parse_any(data, ROLLING_KEYS)?.unwrap_or_default();
+        let number = procedure.rolling.as_ref().map_or(0, |rolling| rolling.number);
+        match &latest.rolling {
+            Some(it) if it.procedure.id == procedure.id => Ok(latest),
+            // The number of a survey is 0.
+            Some(it) if number > 0 && (latest.is_any_restarting() || it.number() >= number) => {
+                Err(Unusable::OtherOperation(it.procedure.purpose()))
+            }
+            _ => Ok(Stored {
+                stamp: Stamp::new(procedure.id.clone()),
+                original: latest.original,
+                rolling: Some(Operation::new(procedure.clone(), latest.rolling)),
+                new_journal: Some(Vec::new()),
+                ..Stored::default()
+            }),
+        }
+    }
+
+    fn keys(&self) -> [&'static str; 2] {
+        if self.rolling.is_some() { ROLLING_KEYS } else { MIGRATION_KEYS }
+    }
+
     /// `data` is what this state was parsed from.
     pub(super) fn journal(&self, data: &Value) -> Result<Vec<Entry>, Unusable> {
-        let of_own_key = || serde_json::from_str(data["journal"].as_str()?).ok();
+        let of_own_key = || serde_json::from_str(data[self.keys()[1]].as_str()?).ok();
         self.new_journal.clone().or_else(of_own_key).ok_or(Unusable::Unreadable)
     }
 
     /// The values that one patch of the ConfigMap has to set, by their JSON pointers.
-    pub(super) fn changes(&self) -> Vec<(&'static str, Value)> {
-        let mut changes = vec![("/data/state", json!(self).to_string().into())];
-        changes.extend(self.new_journal.iter().map(|journal| ("/data/journal", json!(journal).to_string().into())));
-        changes
+    pub(super) fn changes(&self) -> Vec<(String, Value)> {
+        let [state_key, journal_key] = self.keys();
+        let mut changes = vec![(state_key, json!(self).to_string())];
+        changes.extend(self.new_journal.iter().map(|journal| (journal_key, json!(journal).to_string())));
+        changes.extend(ROLLING_KEYS.iter().filter(|_| self.forgets_rolling).map(|key| (*key, String::new())));
+        changes.into_iter().map(|(key, text)| (format!("/data/{key}"), text.into())).collect()
     }
 
     pub(super) fn is_any_restarting(&self) -> bool {

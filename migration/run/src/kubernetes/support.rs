@@ -21,11 +21,14 @@ use super::{
 };
 use crate::{
     host::support::gather_pod_view,
-    hosts::Hosts as _,
     protocol::{PodView, Request, SupportRequest},
 };
 
 impl StatefulSet {
+    pub(crate) fn state_of_run(&self) -> Result<(Nodes, Vec<Entry>), Failure> {
+        Ok((self.inspect(&self.ids())?, self.store.read_with_journal()?.1))
+    }
+
     /// `run` has what the ConfigMap says about the run.
     pub(crate) fn collect_support(
         self: &Arc<Self>,
@@ -37,7 +40,7 @@ impl StatefulSet {
         match run {
             Ok((nodes, journal)) => {
                 view.state["run"] = json!(nodes.get(&id));
-                view.state["journal"] = json!((id == self.first_broker()).then_some(journal));
+                view.state["journal"] = json!((self.ids().first() == Some(&id)).then_some(journal));
             }
             Err(failure) => view.gaps.push(("the state of the run".to_owned(), failure.to_string())),
         }

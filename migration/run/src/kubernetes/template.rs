@@ -2,14 +2,19 @@
 //!
 //! The template records the setups, so a pod tells what it runs. It also records what it has replaced, so it can be restored.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
+use kedge_files::names::run::SWITCHES_DIR;
 use kedge_plan::{steps::Setup, world::Failure};
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
+    installation::BINARY_VARIABLE,
     inventory::Inventory,
     objects::{items, named, text},
 };
@@ -19,8 +24,6 @@ use crate::protocol::{POD_LOG_DIR, script_name};
 /// The original command may contain a password, and log collectors copy annotations.
 const RECORD_VARIABLE: &str = "KEDGE_RUN_RECORD";
 const POD_VARIABLE: &str = "KEDGE_RUN_POD";
-/// Set where the image has Kedge, which then takes the place of the copy on the volume.
-pub(super) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
 const LOG_VOLUME: &str = "kedge-run-logs";
 const GRACE_PERIOD: &str = "terminationGracePeriodSeconds";
 /// For evictions. It is the same as in Kedge's own manifests.
@@ -34,7 +37,7 @@ pub(super) const WAIT_FOR_SIGNAL: &str = "trap 'exit 0' TERM; while :; do sleep 
 pub(super) type Setups = BTreeMap<String, Setup>;
 
 /// The user of the original image, who owns the data.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct User {
     pub uid: u32,
     pub gid: u32,
@@ -45,6 +48,21 @@ struct Record {
     setups: Setups,
     original_container: Map<String, Value>,
     original_grace_period: Value,
+    /// See [`Programs`].
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    switches: BTreeMap<String, String>,
+}
+
+/// What the scripts of the pods start, once no pod runs its original broker. The pods are named.
+#[derive(Default)]
+pub(super) struct Programs {
+    pub image: String,
+    /// Whether that is an image of Kedge.
+    pub has_kedge: bool,
+    /// The switch of a rolling operation that each pod runs first.
+    pub switches: BTreeMap<String, String>,
+    /// The pods that run their copy of Kedge, because the image has another version.
+    pub with_copy: BTreeSet<String>,
 }
 
 /// The brokers' StatefulSet, with the defaults of the inventory filled in.
@@ -67,6 +85,11 @@ fn record(template: &Value) -> Result<Option<Record>, Failure> {
 /// Whether a run has changed this template, or the template of this pod.
 pub(super) fn is_changed(template: &Value) -> bool {
     record_text(template).is_some()
+}
+
+/// The switch that a pod has run before its start.
+pub(super) fn switch_of(pod: &Value) -> Result<Option<String>, Failure> {
+    Ok(record(pod)?.and_then(|mut record| record.switches.remove(text(&pod["metadata"]["name"]))))
 }
 
 /// The lifecycle hooks are written for the original broker, and may wait for its Java process or its port.
@@ -119,6 +142,39 @@ impl Workload {
             .ok_or_else(|| Failure::Failed(format!("The StatefulSet no longer has the container {}.", self.container)))
     }
 
+    pub(super) fn image<'a>(&self, template: &'a Value) -> &'a str {
+        text(&self.container(template)["image"])
+    }
+
+    /// Whether a run has given it Kedge's image.
+    pub(super) fn has_kedge_image(&self, template: &Value) -> bool {
+        !named(&self.container(template)["env"], BINARY_VARIABLE).is_null()
+    }
+
+    pub(super) fn with_image(&self, template: &Value, image: &str) -> Result<Value, Failure> {
+        let mut template = template.clone();
+        self.container_mut(&mut template)?["image"] = image.into();
+        Ok(template)
+    }
+
+    /// The template with the variables that this pod gets. Others may refer to the one with its name.
+    pub(super) fn with_pod_name(&self, template: &Value, pod: &str) -> Result<Value, Failure> {
+        let mut template = template.clone();
+        let variables = self.container_mut(&mut template)?.get_mut("env").and_then(Value::as_array_mut);
+        for variable in variables.into_iter().flatten() {
+            if variable["valueFrom"]["fieldRef"]["fieldPath"] == "metadata.name" {
+                *variable = json!({"name": variable["name"], "value": pod});
+            }
+        }
+        Ok(template)
+    }
+
+    /// A rolling operation may have found the brokers through another listener than the migration has.
+    pub(super) fn keep_probed_port(&mut self, template: &Value) {
+        let port = self.container(template)["readinessProbe"]["tcpSocket"]["port"].as_u64();
+        self.broker_port = port.and_then(|port| port.try_into().ok()).unwrap_or(self.broker_port);
+    }
+
     /// What a pod runs. A deployment tool may have restored the command and left the record.
     pub(super) fn setup_of(&self, pod: &Value) -> Result<Setup, Failure> {
         let name = text(&pod["metadata"]["name"]);
@@ -144,16 +200,35 @@ impl Workload {
         Ok(template)
     }
 
+    /// Kedge runs in any image, and no step mixes the original broker with Apache Kafka 4. So one image suits all pods.
     pub(super) fn with_setups(&self, template: &Value, setups: &Setups, user: User) -> Result<Value, Failure> {
+        let has = |setup: Setup| setups.values().any(|it| *it == setup);
+        let (image, has_kedge) = match has(Setup::Apache4) {
+            true => (self.inventory.kafka_4_image.clone().unwrap_or_default(), false),
+            false => (self.inventory.kedge_image.clone(), true),
+        };
+        let programs = Programs { image, has_kedge, ..Programs::default() };
+        self.with_programs(template, setups, user, (!has(Setup::Original)).then_some(programs))
+    }
+
+    /// Without `programs`, the image stays the original one.
+    pub(super) fn with_programs(
+        &self,
+        template: &Value,
+        setups: &Setups,
+        user: User,
+        programs: Option<Programs>,
+    ) -> Result<Value, Failure> {
         let mut template = self.original(template)?;
         let original = self.container(&template);
         let record = Record {
             setups: setups.clone(),
             original_container: REPLACED_FIELDS.iter().map(|key| ((*key).to_owned(), original[key].clone())).collect(),
             original_grace_period: template["spec"][GRACE_PERIOD].clone(),
+            switches: programs.iter().flat_map(|it| it.switches.clone()).collect(),
         };
         let container = self.container_mut(&mut template)?;
-        self.set_program(container, setups);
+        self.set_program(container, setups, programs);
         self.set_probes(container);
         user.apply_to(container);
         push(&mut container["env"], json!({"name": RECORD_VARIABLE, "value": json!(record).to_string()}));
@@ -163,25 +238,21 @@ impl Workload {
         Ok(template)
     }
 
-    /// Kedge runs in any image, and no step mixes the original broker with Apache Kafka 4. So one image suits all pods.
-    fn set_program(&self, container: &mut Value, setups: &Setups) {
-        let has = |setup: Setup| setups.values().any(|it| *it == setup);
-        if has(Setup::Original) {
+    fn set_program(&self, container: &mut Value, setups: &Setups, programs: Option<Programs>) {
+        if let Some(programs) = &programs {
+            set(container, "args", Value::Null);
+            set(container, "lifecycle", Value::Null);
+            container["image"] = json!(programs.image);
+            if programs.has_kedge {
+                push(&mut container["env"], json!({"name": BINARY_VARIABLE, "value": KEDGE_IN_IMAGE}));
+            }
+        } else {
             let command = container.get("command").cloned().unwrap_or_else(|| json!(self.inventory.entrypoint));
             let words = [items(&command), items(&container["args"])].concat();
             set(container, "args", words.into());
             limit_hooks_to_original(container, setups);
-        } else {
-            set(container, "args", Value::Null);
-            set(container, "lifecycle", Value::Null);
-            if has(Setup::Apache4) {
-                container["image"] = json!(self.inventory.kafka_4_image);
-            } else {
-                container["image"] = json!(self.inventory.kedge_image);
-                push(&mut container["env"], json!({"name": BINARY_VARIABLE, "value": KEDGE_IN_IMAGE}));
-            }
         }
-        container["command"] = json!(["/bin/sh", "-c", self.launcher(setups), "sh"]);
+        container["command"] = json!(["/bin/sh", "-c", self.launcher(setups, &programs.unwrap_or_default()), "sh"]);
         let own_name = json!({"fieldRef": {"apiVersion": "v1", "fieldPath": "metadata.name"}});
         push(&mut container["env"], json!({"name": POD_VARIABLE, "valueFrom": own_name}));
     }
@@ -197,17 +268,25 @@ impl Workload {
     }
 
     /// Its arguments are the original command.
-    fn launcher(&self, setups: &Setups) -> String {
-        let mut pods: BTreeMap<Setup, Vec<String>> = BTreeMap::new();
-        setups.iter().for_each(|(pod, setup)| pods.entry(*setup).or_default().push(quoted(pod)));
+    fn launcher(&self, setups: &Setups, programs: &Programs) -> String {
+        let mut pods: BTreeMap<(Setup, String), Vec<String>> = BTreeMap::new();
+        for (pod, setup) in setups {
+            // A later operation deletes the switch, and the container may restart after that.
+            let switch = programs.switches.get(pod).map(|name| {
+                let path = quoted(&self.directory.join(SWITCHES_DIR).join(name).to_string_lossy());
+                format!("[ ! -e {path} ] || /bin/sh {path} || exit; ")
+            });
+            let binary = programs.with_copy.contains(pod).then(|| format!("unset {BINARY_VARIABLE}; "));
+            pods.entry((*setup, switch.into_iter().chain(binary).collect())).or_default().push(quoted(pod));
+        }
         let mut launcher = format!("case \"${POD_VARIABLE}\" in\n");
-        for (setup, pods) in pods {
+        for ((setup, before), pods) in pods {
             let command = match script_name(setup) {
                 None => "exec \"$@\"".to_owned(),
                 Some(_) if setup == Setup::Stopped => WAIT_FOR_SIGNAL.to_owned(),
                 Some(name) => format!("exec /bin/sh {}", quoted(&self.directory.join(name).to_string_lossy())),
             };
-            launcher += &format!("{}) {command} ;;\n", pods.join("|"));
+            launcher += &format!("{}) {before}{command} ;;\n", pods.join("|"));
         }
         launcher
             + "*) echo 'This pod is not in the plan of kedge migrate run. See docs/run-kubernetes.md.'; exit 1 ;;\nesac\n"

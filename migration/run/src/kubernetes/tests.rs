@@ -1,5 +1,7 @@
 //! The pure parts of the driver. `long_kubernetes` in the compatibility tests runs it on a real cluster.
 
+mod rolling;
+
 use std::process::Command;
 
 use kedge_config::Properties;
@@ -28,7 +30,9 @@ fn read_inventory(route: Route, lines: &str) -> Result<Inventory, String> {
     assert_eq!(inventory::template(&plan), None);
     plan.nodes.iter_mut().for_each(|(id, node)| node.host = format!("my-kafka-{id}.brokers.data.svc.cluster.local"));
     let text = format!("{}kedge.image=kedge:1\nkafka4.image=kafka:4\n{lines}", inventory::template(&plan).unwrap());
-    inventory::read(&Properties::parse(&text).unwrap(), &plan).map(Option::unwrap).map_err(|error| error.to_string())
+    inventory::read(&Properties::parse(&text).unwrap(), &plan)
+        .map(|sets| sets.unwrap().remove(0))
+        .map_err(|error| error.to_string())
 }
 
 fn example(lines: &str) -> (Workload, Snapshot) {
@@ -50,7 +54,7 @@ fn example(lines: &str) -> (Workload, Snapshot) {
     }});
     let workload = requirements::workload(read_inventory(Route::Combined, lines).unwrap(), &set, 9092).unwrap();
     let stored = Stored { original: Some(Original { user: USER, update_strategy: Value::Null }), ..Stored::default() };
-    (workload, Snapshot { set, stored, pods: BTreeMap::new() })
+    (workload, Snapshot { set, stored, other: None, pods: BTreeMap::new() })
 }
 
 /// Stores an intent, and applies the template for it.

@@ -85,6 +85,7 @@ pub(super) fn check(
     Ok(())
 }
 
+/// What a node with this properties file needs from the image of Apache Kafka 4.
 pub(super) fn java_needs(job: &Job, file: &Path) -> Result<JavaNeeds, ToolError> {
     Ok(JavaNeeds { options: apache::tuning_options(job), classes: plugin_classes(file)? })
 }

@@ -1,12 +1,16 @@
 //! The files of the images `kafka-2:1` and `kafka-4:1`. They have no C library: a pod mounts Java, its libraries and the jars.
+//! That of the last release has its binary and this machine's libraries.
 
 use std::{
     fs,
     os::unix::fs::{PermissionsExt as _, symlink},
-    path::Path,
+    path::{Path, PathBuf},
+    process::Command,
 };
 
 use kedge_real_parts::{ClassPath, Parts};
+
+pub(super) const LAST_RELEASE: &str = "last-kedge:1";
 
 pub(super) fn java() -> String {
     let java = Parts::locate().unwrap().java(ClassPath::Kafka3_9_2).canonicalize().unwrap();
@@ -36,4 +40,27 @@ pub(super) fn write(dir: &Path) {
         symlink("/libraries", root.join(if cfg!(target_arch = "x86_64") { "lib64" } else { "lib" })).unwrap();
     }
     write_script(&dir.join("kafka-2/entrypoint"), include_str!("../kubernetes/entrypoint.sh"));
+}
+
+pub(super) fn last_release() -> PathBuf {
+    Parts::locate().unwrap().cache().join("last-release/bin/kedge")
+}
+
+pub(super) fn write_last_release(dir: &Path) {
+    let root = dir.join(LAST_RELEASE.trim_end_matches(":1"));
+    let copy = |from: &Path, to: &Path| {
+        fs::create_dir_all(root.join(to).parent().unwrap()).unwrap();
+        fs::copy(from, root.join(to)).unwrap();
+    };
+    copy(&last_release(), Path::new("usr/bin/kedge"));
+    let libraries = String::from_utf8(Command::new("ldd").arg(last_release()).output().unwrap().stdout).unwrap();
+    for library in libraries.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new) {
+        let name = library.file_name().unwrap();
+        let is_loader = name.to_string_lossy().starts_with("ld");
+        copy(
+            library,
+            &if is_loader { library.strip_prefix("/").unwrap().to_owned() } else { Path::new("lib").join(name) },
+        );
+    }
+    write_script(&root.join("entrypoint"), "#!/bin/sh\nexec /usr/bin/kedge server --from-environment\n");
 }

@@ -14,28 +14,34 @@ use kedge_real_parts::TestSite;
 
 use super::{MANIFESTS, TOPIC, in_kubernetes, start_old_cluster};
 
-const BOOTSTRAP: &str = "kafka-0.kafka-headless.default.svc:9092,kafka-1.kafka-headless.default.svc:9092";
-const PODS: [&str; 3] = ["kafka-0", "kafka-1", "kafka-2"];
+pub(super) const BOOTSTRAP: &str = "kafka-0.kafka-headless.default.svc:9092,kafka-1.kafka-headless.default.svc:9092";
+pub(super) const PODS: [&str; 3] = ["kafka-0", "kafka-1", "kafka-2"];
+pub(super) const SASL_LOGIN: &str = r#"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="hunter2";"#;
 const RUN_TIME: Duration = Duration::from_secs(1200);
 const COMPLETE: &str = "The migration is complete";
 
-struct Cluster {
-    site: TestSite,
-    page: Page,
-    id: String,
+pub(super) struct Cluster {
+    pub site: TestSite,
+    pub page: Page,
+    pub id: String,
+}
+
+pub(super) fn read_page(site: &TestSite) -> Page {
+    let mut page = Page::read(site, "run-kubernetes.md");
+    page.names = [
+        ("registry.example.org/kedge:0.3.0", concat!("kedge:", env!("CARGO_PKG_VERSION"))),
+        ("apache/kafka:4.4.0", "kafka-4:1"),
+        ("/etc/kafka/docker/run", "/entrypoint"),
+        ("run/kubernetes.yml", &format!("{MANIFESTS}/../run/kubernetes.yml")),
+    ]
+    .map(|(shown, real)| (shown.to_owned(), real.to_owned()))
+    .to_vec();
+    page
 }
 
 impl Cluster {
-    fn start(site: &TestSite, security: &str) -> Cluster {
-        let mut page = Page::read(site, "run-kubernetes.md");
-        page.names = [
-            ("registry.example.org/kedge:0.3.0", concat!("kedge:", env!("CARGO_PKG_VERSION"))),
-            ("apache/kafka:4.4.0", "kafka-4:1"),
-            ("/etc/kafka/docker/run", "/entrypoint"),
-            ("run/kubernetes.yml", &format!("{MANIFESTS}/../run/kubernetes.yml")),
-        ]
-        .map(|(shown, real)| (shown.to_owned(), real.to_owned()))
-        .to_vec();
+    pub(super) fn start(site: &TestSite, security: &str) -> Cluster {
+        let page = read_page(site);
         let brokers = include_str!("../kubernetes/brokers-with-entrypoint.yaml").replace("none", security);
         start_old_cluster(&page, site, &brokers);
         let mut cluster = Cluster { site: site.clone(), page, id: String::new() };
@@ -52,27 +58,27 @@ impl Cluster {
         self.page.run_phase_with("plan", &[("--route combined --to apache-4", options.to_owned())]);
     }
 
-    fn kubectl(&self, arguments: &str) -> String {
+    pub(super) fn kubectl(&self, arguments: &str) -> String {
         let output = self.page.shell(&format!("kubectl {arguments}"));
         assert!(output.status.success(), "{arguments}: {output:?}");
         String::from_utf8(output.stdout).unwrap()
     }
 
-    fn pod_ids(&self) -> String {
+    pub(super) fn pod_ids(&self) -> String {
         self.kubectl("get pods -l app=kafka -o 'jsonpath={.items[*].metadata.uid}'")
     }
 
-    fn spec(&self) -> String {
+    pub(super) fn spec(&self) -> String {
         self.kubectl("get statefulset kafka -o 'jsonpath={.spec}'")
     }
 
-    fn append(&self, file: &str, lines: &str) {
+    pub(super) fn append(&self, file: &str, lines: &str) {
         self.script(&format!("cat >> {file} <<'END'\n{lines}\nEND"), 0, "");
     }
 
     /// Runs a script in the pod of the commands. Its function `run` executes the plan.
     #[track_caller]
-    fn script(&self, script: &str, exit_code: i32, words: &str) {
+    pub(super) fn script(&self, script: &str, exit_code: i32, words: &str) {
         let run = format!("kedge migrate run plan --execute --cluster={} --quiet-period 0", self.id);
         let mut command = Command::new("kubectl");
         command.args(["exec", "kedge-migrate", "--", "sh", "-c", &format!("run() {{ exec {run} \"$@\"; }}; {script}")]);
@@ -82,7 +88,7 @@ impl Cluster {
     }
 
     /// The pods whose processes have these words in their command lines.
-    fn pods_running(&self, words: &str) -> Vec<&'static str> {
+    pub(super) fn pods_running(&self, words: &str) -> Vec<&'static str> {
         let processes = |pod: &str| self.kubectl(&format!("exec {pod} -- sh -c 'cat /proc/[0-9]*/cmdline || true'"));
         PODS.into_iter().filter(|pod| processes(pod).replace('\0', " ").contains(words)).collect()
     }
@@ -92,7 +98,7 @@ impl Cluster {
         all_in_sync(BOOTSTRAP);
     }
 
-    fn restart(&self, pod: &str) {
+    pub(super) fn restart(&self, pod: &str) {
         self.kubectl(&format!("delete pod {pod}"));
         self.wait_until_in_sync();
     }
@@ -202,9 +208,7 @@ fn a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start() {
         let mut cluster = Cluster::start(site, "sasl");
         cluster.append("server.properties", &cluster.kubectl("exec kafka-0 -- cat /generated/server.properties"));
         cluster.plan("--route combined --to kedge --from server.properties");
-        let module =
-            r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="node" password="hunter2";"#;
-        cluster.append("plan/controller-client.properties", &format!("sasl.jaas.config={module}"));
+        cluster.append("plan/controller-client.properties", SASL_LOGIN);
         let mut load = Load::start(site, BOOTSTRAP, TOPIC, 1, 20);
         load.wait_for_more(20, SOON);
         cluster.script("run", 5, "nothing renews: /generated/jaas.conf");

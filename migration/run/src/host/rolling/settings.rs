@@ -115,9 +115,13 @@ pub(super) fn read(launch: &Launch, path: &Path) -> Result<Vec<u8>, HostError> {
     service_user::on_thread(launch, || open().and_then(read_all).map_err(HostError::at(path)))
 }
 
+pub(crate) fn content_has(content: &[u8], entries: &Entries) -> Result<bool, HostError> {
+    has_values(&parse(content)?, entries)
+}
+
 /// Whether the file has these entries' values.
 pub(super) fn has(launch: &Launch, path: &Path, entries: &Entries) -> Result<bool, HostError> {
-    Ok(entries.is_empty() || has_values(&parse(&read(launch, path)?)?, entries)?)
+    Ok(entries.is_empty() || content_has(&read(launch, path)?, entries)?)
 }
 
 /// Does the work as the user who is to write the file. `path` must have no links.

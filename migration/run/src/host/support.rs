@@ -33,7 +33,7 @@ use serde_json::{Value, json};
 use self::output::Manager;
 use super::{
     HostError,
-    adopted::search,
+   
     command_line::LOG_FILES_DIR_VARIABLE,
     files::read_optional,
     node::Node,
@@ -212,7 +212,7 @@ impl Found {
             found.gathered.add("rolling.json", node_dir.display(), Content::Json(operation));
             found.take_original(launch.filter(|_| found.launch.is_none()));
         }
-        found.take_process(find_process(|process| search::is_broker(process, assignment)));
+        found.take_process(find_process(|process| process.is_node_of(assignment)));
         if found.process.is_none() {
             let original = recorded(&node_dir.join(PROCESS_FILE), "/original/output/path");
             found.node.log_files.extend(original.and_then(|path| Some(("main.log", path.as_str()?.into()))));

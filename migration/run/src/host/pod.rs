@@ -57,9 +57,15 @@ pub(super) fn perform(task: PodTask) -> Result<TaskOutput, HostError> {
     launch.environment.insert("TMPDIR".to_owned(), temporary.path().display().to_string());
     let is_staging = matches!(task, Task::Stage(_));
     let current_file = launch.properties_file.clone().filter(|_| rolling.is_some());
-    let job = Job { current_file, ..Job::new(assignment, launch, setup, task) };
+    let is_going_back = matches!(task, Task::Check(check) if check.is_going_back);
+    let former_entries = rolling.as_ref().filter(|_| is_going_back).map(RollingPod::former_entries).transpose()?;
+    let job = Job {
+        current_file,
+        former_entries: former_entries.unwrap_or_default(),
+        ..Job::new(assignment, launch, setup, task)
+    };
     let mut output = service_user::enter_environment(Box::new(job))?;
-    if let Some(pod) = rolling.filter(|_| is_check || is_staging) {
+    if let Some(pod) = rolling.filter(|_| (is_check && !is_going_back) || is_staging) {
         pod.review(&facts, &mut output.service)?;
         if is_staging {
             pod.stage()?;

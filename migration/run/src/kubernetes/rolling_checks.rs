@@ -54,18 +54,6 @@ pub(super) fn identity_problem(output: &str, id: BrokerId, cluster_id: &str) -> 
 }
 
 impl StatefulSet {
-    /// The former values are on the volumes, where a pod that does not start cannot be asked for them. So the keys decide.
-    pub(super) fn check_way_back(&self) -> Result<(), Failure> {
-        let assignment = self.assignments.values().next().filter(|it| !it.accepts_loss);
-        let Some(Change::Configure { set, unset, .. }) = assignment.and_then(|it| it.change()) else { return Ok(()) };
-        match set.union(unset).find(|key| kedge_admin::retention::decides_retention(key)) {
-            Some(key) => Err(Failure::Failed(format!(
-                "With the former value of {key}, the brokers may delete records that they keep now. To allow that, pass --accept-loss."
-            ))),
-            None => Ok(()),
-        }
-    }
-
     pub(super) fn check_rolling(&self, ids: &[BrokerId], check: Check) -> Result<Outputs, Failure> {
         let snapshot = self.snapshot(&self.ids())?;
         let set = snapshot.rolling(&self.workload).expect("it is a rolling operation");
@@ -87,6 +75,35 @@ impl StatefulSet {
             let warning = check_original_images(&self.kubectl, snapshot.template())?;
             outputs.values_mut().for_each(|output| output.warnings.extend(warning.clone()));
         }
+        Ok(outputs)
+    }
+
+    /// The former values are on the volumes, where a pod that does not start cannot be asked for them. So the keys decide.
+    fn check_keys_keep_records(&self) -> Result<(), Failure> {
+        let assignment = self.assignments.values().next().filter(|it| !it.accepts_loss);
+        let Some(Change::Configure { set, unset, .. }) = assignment.and_then(|it| it.change()) else { return Ok(()) };
+        match set.union(unset).find(|key| kedge_admin::retention::decides_retention(key)) {
+            Some(key) => Err(Failure::Failed(format!(
+                "With the former value of {key}, the brokers may delete records that they keep now. To allow that, pass --accept-loss."
+            ))),
+            None => Ok(()),
+        }
+    }
+
+    /// The former settings may delete records. Only pods that run are asked, because `--back` has to work without the others.
+    pub(super) fn check_way_back(&self, ids: &[BrokerId], check: Check) -> Result<Outputs, Failure> {
+        let snapshot = self.snapshot(ids)?;
+        if !ids.iter().all(|id| self.is_steady(&snapshot, *id)) {
+            self.check_keys_keep_records()?;
+        }
+        let has_other_file = |id: &&BrokerId| {
+            let change = self.assignments[id].change();
+            matches!(change, Some(Change::Configure { .. } | Change::Move { to: Target::Apache4 }))
+                && self.is_steady(&snapshot, **id)
+        };
+        let pods = ids.iter().filter(has_other_file).map(|id| (id, *id));
+        let mut outputs = in_parallel(pods, |id| self.perform_in(&snapshot, id, Task::Check(check)))?;
+        outputs.values_mut().for_each(|output| output.service.name.clone_from(&self.name));
         Ok(outputs)
     }
 

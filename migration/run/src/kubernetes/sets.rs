@@ -97,9 +97,10 @@ impl Hosts for StatefulSets {
 
     fn check(&mut self, ids: &[BrokerId], check: Check) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
         self.collect(ids, |set, own| match set.is_rolling() {
-            // `--back` has to work when a new image does not.
-            _ if check.is_going_back => set.check_way_back().map(|()| BTreeMap::new()),
+            true if check.is_going_back => set.check_way_back(own, check),
             true => set.check_rolling(own, check),
+            // `--back` has to work when a new image does not.
+            false if check.is_going_back => Ok(BTreeMap::new()),
             false => set.check_forward(own, check),
         })
     }

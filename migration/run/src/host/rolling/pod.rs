@@ -214,26 +214,44 @@ impl RollingPod {
         for &setup in setups {
             let Some(edit) = self.edit(setup)? else { continue };
             let path = self.dir().join(switch_name(id, setup));
-            let text = switch_script(&self.assignment.host.kedge, &Switch { path: path.clone(), edit });
-            replace_file(&path, text, Access::Private)?;
+            let request = json(Request::SwitchPod(json(Switch { path: path.clone(), edit })));
+            replace_file(&request_file(&path), format!("{request}\n"), Access::Private)?;
+            replace_file(&path, switch_script(&self.assignment.host.kedge, &request_file(&path)), Access::Private)?;
         }
-        // Those of earlier operations have run, and may have former passwords.
+        // Those of earlier operations have run, and may have former passwords. A script must not outlast its request.
         let names =
             self.dir().read_dir().into_iter().flatten().filter_map(|it| it.ok()?.file_name().into_string().ok());
-        names
-            .filter(|it| it.ends_with(".sh") && !it.starts_with(id))
-            .try_for_each(|it| remove_file(&self.dir().join(it)))
+        let mut earlier: Vec<String> = names.filter(|it| it != LAST_SWITCH_FILE && !it.starts_with(id)).collect();
+        earlier.sort_by_key(|name| !name.ends_with(".sh"));
+        earlier.iter().try_for_each(|name| remove_file(&self.dir().join(name)))
+    }
+
+    /// The entries that `--back` gives the properties file.
+    pub(in crate::host) fn former_entries(&self) -> Result<settings::Entries, HostError> {
+        let path = request_file(&self.dir().join(switch_name(&self.assignment.plan_id, Setup::Original)));
+        let switch = match read_optional(&path)?.and_then(|text| serde_json::from_str(&text).ok()) {
+            Some(Request::SwitchPod(switch)) => serde_json::from_value(switch).ok(),
+            _ => None,
+        };
+        match switch {
+            Some(Switch { edit: Edit::Entries { entries, .. }, .. }) => Ok(entries),
+            Some(_) => Ok(settings::Entries::new()),
+            None => refuse(format!("{} is missing or damaged, so it cannot go back", path.display())),
+        }
     }
 }
 
-/// `printf` is built into the shell, so no command line has the request.
-fn switch_script(kedge: &Path, switch: &Switch) -> String {
-    let request = quoted(&json(Request::SwitchPod(json(switch))).to_string());
+/// The file with the request that a switch sends.
+fn request_file(switch: &Path) -> PathBuf {
+    switch.with_extension("json")
+}
+
+fn switch_script(kedge: &Path, request: &Path) -> String {
+    let [kedge, request] = [kedge, request].map(|path| quoted(&path.to_string_lossy()));
     format!(
         "# Prepares the volume before the node starts. Written by kedge rolling.\n\
-         answer=$(printf '%s\\n' {request} | {BINARY_VARIABLE}= {} migrate host)\n\
-         case $answer in *'{{\"Ok\":'*) ;; *) echo \"$0 has failed: $answer\"; exit 1 ;; esac\n",
-        quoted(&kedge.to_string_lossy())
+         answer=$({BINARY_VARIABLE}= {kedge} migrate host <{request})\n\
+         case $answer in *'{{\"Ok\":'*) ;; *) echo \"$0 has failed: $answer\"; exit 1 ;; esac\n"
     )
 }
 
@@ -243,17 +261,16 @@ mod tests {
 
     #[test]
     fn a_switch_runs_once_and_its_reverse_keeps_later_edits() {
-        const ROLES: &str = "process.roles=broker\n";
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("server.properties");
         let run = |setup, line: &[u8]| {
             let edit = Edit::Entries { file: file.clone(), entries: [("a".to_owned(), Some(line.to_vec()))].into() };
             switch(json(Switch { path: dir.path().join(switch_name("id", setup)), edit })).unwrap();
-            fs::read_to_string(&file).unwrap().replace(ROLES, "")
+            fs::read_to_string(&file).unwrap().replace("process.roles=broker\n", "")
         };
-        fs::write(&file, format!("{ROLES}a = 1\n")).unwrap();
+        fs::write(&file, "process.roles=broker\na = 1\n").unwrap();
         assert_eq!(run(Setup::Changed, b"a=2"), "a=2\n");
-        fs::write(&file, format!("{ROLES}a=3\nb=1\n")).unwrap();
+        fs::write(&file, "process.roles=broker\na=3\nb=1\n").unwrap();
         assert_eq!(run(Setup::Changed, b"a=2"), "a=3\nb=1\n");
         assert_eq!(run(Setup::Original, b"a = 1"), "a = 1\nb=1\n");
         assert_eq!(run(Setup::Changed, b"a=2"), "a=2\nb=1\n");

@@ -34,7 +34,8 @@ def install(binary):
 
 def rolling(arguments, codes=(0,), **more):
     operation, _, options = arguments.partition(" ")
-    line = f"./kedge rolling {operation} plan --execute --cluster={cluster_id()} {shlex.join(PACE)} {options}"
+    pace = [option for option in PACE if option.split("=")[0] not in options]
+    line = f"./kedge rolling {operation} plan --execute --cluster={cluster_id()} {shlex.join(pace)} {options}"
     return command(line, codes, **more)
 
 
@@ -131,6 +132,15 @@ def a_change_with_which_a_node_does_not_start_goes_back():
     assert "has exited on broker" in rolling("configure --set kedge.admin.listen=0.0.0.0:22", (3,))
     rolling("configure --back")
     assert files() == texts
+
+
+@step
+def a_change_that_locks_the_operator_out_goes_back():
+    texts = files()
+    assert "decides who can use the node" in rolling("configure --unset super.users --wait-timeout=20", (3, 4))
+    rolling("configure --back --accept-downtime")
+    assert files() == texts
+    clients.check()
 
 
 @step

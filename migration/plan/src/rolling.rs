@@ -129,7 +129,9 @@ pub enum Refusal {
          is a controller, set bootstrap.controllers there."
     )]
     NotInCluster(BrokerId),
-    #[error("The service of node {0} is not running. Find the cause, and start it.")]
+    #[error(
+        "The service of node {0} is not running. Find the cause, and start it. For a plain process, see \"Limits\" in docs/rolling.md."
+    )]
     NotRunning(BrokerId),
     #[error("A migration, a rollback or an undo is in progress. See kedge migrate status.")]
     Changing,

@@ -244,6 +244,9 @@ impl<'a> Driver<'a> {
         let mut warnings: Vec<(String, Vec<BrokerId>)> = Vec::new();
         for (id, output) in self.hosts.check(&ids, check)? {
             self.operator.show_service(id, &self.name_and_host(id), &output.service);
+            if let Some(next) = output.retention.filter(|_| observed.nodes[&id].intent.is_none()) {
+                self.check_running_retention(id, &next)?;
+            }
             for warning in output.warnings {
                 match warnings.iter_mut().find(|(known, _)| *known == warning) {
                     Some((_, ids)) => ids.push(id),
@@ -470,9 +473,22 @@ impl World for Driver<'_> {
     }
 
     fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure> {
-        let is_changed = self.procedure.rolling.is_some() && self.inspect(&[id])?[&id].setup() == Setup::Changed;
+        let status = self.procedure.rolling.is_some().then(|| self.inspect(&[id])).transpose()?.map(|nodes| nodes[&id]);
+        let is_changed = status.is_some_and(|it| it.setup() == Setup::Changed);
+        // A changed node that was never found healthy may refuse the very questions of the check. A clean stop loses nothing.
+        let is_suspect =
+            is_changed && status.is_some_and(|it| it.is_restarting && matches!(it.process, Process::Running(..)));
+        if is_suspect && self.settings.accepts_downtime {
+            return Ok(BTreeSet::new());
+        }
         let verdict = self.cluster.check_restart(id, has_quorum, self.settings.accepts_downtime, is_changed);
-        match self.runtime.block_on(verdict)? {
+        let verdict = self.runtime.block_on(verdict).map_err(|failure| match failure {
+            Failure::NotYet(reason) if is_suspect => Failure::NotYet(format!(
+                "{reason}\nIf its change has broken the node, pass --accept-downtime, which restarts it without this check."
+            )),
+            failure => failure,
+        });
+        match verdict? {
             Some(peers) => Ok(peers),
             // A broker without replicas that has failed to register must be able to go back.
             None if self.inspect(&[id])?[&id].is_restarting => Ok(BTreeSet::new()),

@@ -257,6 +257,8 @@ pub struct TaskOutput {
     pub text: String,
     pub warnings: Vec<String>,
     pub java: JavaNeeds,
+    /// In the check before a rolling operation: the settings of the node's next file that decide which records it deletes.
+    pub retention: Option<BTreeMap<String, String>>,
     pub service: ServiceView,
 }
 

@@ -66,7 +66,8 @@ fn has_config(cluster: &Hooked, id: i32, setting: &str) -> bool {
 #[test]
 fn a_single_node_is_reconfigured_and_upgraded_and_goes_back() {
     let site = TestSite::new("rolling").unwrap();
-    let cluster = start(&site, Vec::new(), vec![KafkaConfig::kraft_combined(&site, 1).unwrap()]);
+    let cluster =
+        start(&site, Vec::new(), vec![KafkaConfig::kraft_combined(&site, 1).unwrap().with("log.retention.hours", 200)]);
     let file = || fs::read_to_string(cluster.path("server 1.properties")).unwrap();
     let original = file();
     for (change, words) in [
@@ -79,6 +80,9 @@ fn a_single_node_is_reconfigured_and_upgraded_and_goes_back() {
         cluster.rolling(&format!("configure --set {change}"), 3, words);
     }
     assert_eq!((cluster.starts(1), file()), (0, original.clone()));
+    cluster.append("server 1.properties", "log.retention.hours=1");
+    cluster.rolling("restart --accept-downtime", 3, "log.retention.hours=1 instead of log.retention.hours=200");
+    fs::write(cluster.path("server 1.properties"), &original).unwrap();
 
     // The next run has no cluster to ask.
     let change = "configure --set num.partitions=7 --accept-downtime --no-canary";

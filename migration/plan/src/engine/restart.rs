@@ -283,7 +283,8 @@ impl<W: World> Engine<'_, '_, W> {
                         let program = procedure.program(id, setup);
                         return Err(Failure::Failed(format!(
                             "{program} has exited on {name}, or its service has failed before starting it. The log on {} has the cause; see \
-                             journalctl -u UNIT, or kubectl logs and kubectl describe pod. docs/run.md says where its start \
+                             journalctl -u UNIT, the output file of a plain process, docker logs, or kubectl logs and \
+                             kubectl describe pod. docs/run.md says where its start \
                              script and its properties file are.",
                             procedure.nodes[&id].host
                         )));

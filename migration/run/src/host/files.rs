@@ -46,7 +46,7 @@ pub(super) fn replace_with_mode(path: &Path, content: &[u8], mode: u32, like: Op
         if let Some(like) = like {
             let former = like.symlink_metadata()?;
             // Only root can give a file away. Another user then owns it, who could replace it anyway.
-            let owner = Some(former.uid()).filter(|_| rustix::process::geteuid().is_root());
+            let owner = rustix::process::geteuid().is_root().then_some(former.uid());
             match fchown(&file, owner, Some(former.gid())) {
                 // The user is not in the file's group. The user's own group gets no more than others have.
                 Err(_) if owner.is_none() => mode = (mode & 0o707) | ((mode & 0o007) << 3),

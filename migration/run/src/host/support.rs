@@ -33,7 +33,6 @@ use serde_json::{Value, json};
 use self::output::Manager;
 use super::{
     HostError,
-   
     command_line::LOG_FILES_DIR_VARIABLE,
     files::read_optional,
     node::Node,

@@ -23,6 +23,7 @@ use crate::{
     protocol::{Job, TaskOutput},
 };
 
+const ACCESS_KEYS: [&str; 6] = ["allow.everyone", "authorizer.", "principal", "sasl.", "ssl.", "super.users"];
 const FUTURE_LIMIT_KEY: &str = "log.message.timestamp.after.max.ms";
 const METADATA_DIR_KEY: &str = "metadata.log.dir";
 
@@ -72,6 +73,8 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
     };
     let new = Merged::write(job, &entries, dir.path())?;
     check_node_id(job, present.as_ref().unwrap_or(&new))?;
+    let of_retention = new.properties.iter().filter(|(key, _)| retention::decides_retention(key));
+    output.retention = Some(of_retention.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
     match change {
         Change::Configure { set, unset, .. } => {
             if let Some(key) = set.union(unset).find(|key| job.launch.overrides.contains_key(*key)) {
@@ -79,6 +82,10 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
             }
             check_directories(job, present.as_ref(), &new)?;
             present.iter().try_for_each(|present| check_retention(job, present, &new))?;
+            let is_of_access = |key: &&String| ACCESS_KEYS.iter().any(|part| key.contains(part));
+            output.warnings.extend(set.union(unset).filter(is_of_access).map(|key| {
+                format!("{key} decides who can use the node. No check shows whether the other nodes and your clients still can.")
+            }));
             review_keys(set, program, &new, output)?;
         }
         // Only the driver can try the image.

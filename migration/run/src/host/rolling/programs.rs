@@ -215,8 +215,7 @@ impl Starts<'_> {
             Some(own) => (Start { script: None, ..self.as_before() }, own.to_owned()),
             None => {
                 let spare = if is_new { kedge.clone() } else { self.previous_binary() };
-                let binary =
-                    Some(self.program_path()).filter(|_| is_path_known).filter(fits).map_or(spare, Path::to_owned);
+                let binary = is_path_known.then(|| self.program_path()).filter(fits).map_or(spare, Path::to_owned);
                 (self.script_with(&binary)?, binary)
             }
         };

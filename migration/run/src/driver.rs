@@ -61,6 +61,8 @@ pub struct Settings {
     /// Those of `kedge rolling configure`. They may be secrets.
     pub new_values: BTreeMap<String, String>,
     pub options: Options,
+    /// Otherwise it is a preview, which writes nothing.
+    pub executes: bool,
     pub accepts_downtime: bool,
     /// A node may get settings with which it deletes records that it keeps now.
     pub accepts_loss: bool,

@@ -27,6 +27,10 @@ pub trait Hosts {
     fn try_lock(&mut self) -> Result<bool, Failure>;
     /// Fails if this run has lost the lock.
     fn inspect(&mut self, ids: &[BrokerId]) -> Result<Nodes, Failure>;
+    /// False while the processes of a run, even of a killed one, can still change what [`Hosts::survey`] finds.
+    fn is_settled(&mut self) -> Result<bool, Failure> {
+        Ok(true)
+    }
     /// What each node runs, and the latest rolling operation. It needs no lock.
     fn survey(&mut self) -> Result<Survey, Failure>;
     fn act(&mut self, id: BrokerId, action: Action) -> Result<(), Failure>;

@@ -65,6 +65,11 @@ impl Hosts for Machines {
         self.call_all(ids, &Request::Inspect)
     }
 
+    /// The locks end with these connections.
+    fn is_settled(&mut self) -> Result<bool, Failure> {
+        self.try_lock()
+    }
+
     fn survey(&mut self) -> Result<Survey, Failure> {
         let ids: Vec<BrokerId> = self.connections.keys().copied().collect();
         self.call_all(&ids, &Request::Survey)

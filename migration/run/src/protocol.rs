@@ -25,10 +25,7 @@ use kedge_plan::{
 use kedge_support::{limits::Limits, redact::Tail};
 use serde::{Deserialize, Serialize};
 
-use crate::{
-    host::rolling::settings::Entries,
-    inventory::{Host, Service},
-};
+use crate::inventory::{Host, Service};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Begins each response, because a login script may write to standard output too.
@@ -39,6 +36,17 @@ pub const SESSION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// An empty volume in each pod, for the log files of Apache Kafka 4.
 pub const POD_LOG_DIR: &str = "/var/log/kedge-run";
+
+/// Set where the image has Kedge, which then takes the place of the copy on the volume.
+pub(crate) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
+
+/// For each key of a properties file, the lines of its entry without the last line break. None if the file is not to have the key.
+pub(crate) type Entries = BTreeMap<String, Option<Vec<u8>>>;
+
+/// The name of the script on a pod's volume that prepares this setup of a rolling operation.
+pub(crate) fn switch_name(operation_id: &str, setup: Setup) -> String {
+    format!("{operation_id}.{}.sh", if setup == Setup::Changed { "changed" } else { "original" })
+}
 
 /// The file that starts a setup. None for the original setup.
 pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {

@@ -114,6 +114,7 @@ impl RunOptions {
                 timeout: Duration::from_secs(self.wait_timeout.into()),
                 quiet_period: Duration::from_secs(self.quiet_period.into()),
             },
+            executes: self.confirmation.execute,
             accepts_downtime: self.accept_downtime,
             accepts_loss: self.accept_loss,
             has_canary: !self.no_canary,

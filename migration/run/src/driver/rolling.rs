@@ -4,7 +4,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use kedge_admin::{places::Places, retention};
@@ -18,7 +18,7 @@ use kedge_plan::{
     next::Observation,
     operations::ClusterOperation,
     procedure::Procedure,
-    rolling::{self, Change, Choice},
+    rolling::{self, Change, Choice, Survey},
     state::{Direction, Process},
     steps::{Phase, StepName, Target},
     world::{Failure, World as _},
@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     directory::Directory,
-    protocol::{Task, VERSION},
+    protocol::{SESSION_TIMEOUT, Task, VERSION},
 };
 
 /// The operation that the hosts have stored, if the command continues it, or else a new one. It changes nothing.
@@ -46,7 +46,7 @@ pub fn rolling_procedure(settings: &Settings, change: &Change, cluster_id: Optio
     let surveyed = rolling::for_survey(change.clone(), own_id, &nodes.into_keys().collect(), VERSION.to_owned());
     let surveyed = directory.on_this_machine(surveyed);
     let places = Places::read(None, &logins(&settings.logins, &settings.plan_dir, &surveyed)).map_err(failed)?;
-    let survey = hosts::open(settings, &surveyed)?.survey()?;
+    let survey = survey(settings, &surveyed)?;
     match rolling::choose(change, settings.options.direction, &survey).map_err(failed)? {
         Choice::Continue(procedure) => Ok(directory.on_this_machine(*procedure)),
         Choice::Begin(number) => {
@@ -57,6 +57,21 @@ pub fn rolling_procedure(settings: &Settings, change: &Change, cluster_id: Optio
     }
 }
 
+/// A host of a killed run may still be storing that run's operation, and this command has to continue that one.
+fn survey(settings: &Settings, surveyed: &Procedure) -> Result<Survey, Failure> {
+    let (mut hosts, began) = (hosts::open(settings, surveyed)?, Instant::now());
+    while settings.executes && !hosts.is_settled()? {
+        if began.elapsed() > settings.options.timeout.min(LOCK_TIMEOUT) {
+            return Err(failed("another run is acting on this cluster"));
+        }
+        std::thread::sleep(LOCK_POLL_INTERVAL);
+    }
+    hosts.survey()
+}
+
+/// Longer than the hosts keep the locks of a run that has fallen silent.
+const LOCK_TIMEOUT: Duration = SESSION_TIMEOUT.saturating_add(Duration::from_secs(30));
+const LOCK_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long the cluster may take to answer. That covers an election.
 const SURVEY_TIMEOUT: Duration = Duration::from_secs(30);
 

@@ -9,10 +9,8 @@ use bytes::Bytes;
 use kedge_plan::world::Failure;
 
 use super::{kubectl::Shell, template::KEDGE_IN_IMAGE};
-use crate::protocol::VERSION;
+use crate::protocol::{BINARY_VARIABLE, VERSION};
 
-/// Set where the image has Kedge, which then takes the place of the copy on the volume.
-pub(crate) const BINARY_VARIABLE: &str = "KEDGE_RUN_BINARY";
 const WRAPPER: &str = "kedge.sh";
 /// Prints `installed`, the log directory that would contain the copy, or nothing.
 const LOOK: &str = r#"if KEDGE_RUN_BINARY= "$1" --version >/dev/null 2>&1; then echo installed; exit; fi

@@ -31,7 +31,7 @@ use super::{
     stored::Stored,
     template::{self, Programs, Setups, Workload},
 };
-use crate::host::rolling::pod::switch_name;
+use crate::protocol::switch_name;
 
 const DIRECTORY_KEYS: [&str; 3] = ["log.dir", "log.dirs", "metadata.log.dir"];
 

@@ -14,12 +14,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    installation::BINARY_VARIABLE,
     inventory::Inventory,
     objects::{items, named, text},
 };
 pub(super) use crate::inventory::KEDGE_IN_IMAGE;
-use crate::protocol::{POD_LOG_DIR, script_name};
+use crate::protocol::{BINARY_VARIABLE, POD_LOG_DIR, script_name};
 
 /// The original command may contain a password, and log collectors copy annotations.
 const RECORD_VARIABLE: &str = "KEDGE_RUN_RECORD";

@@ -28,14 +28,9 @@ use crate::{
         pod::find_broker,
         refuse, script,
     },
-    kubernetes::installation::{BINARY_VARIABLE, path_of_version},
-    protocol::{Assignment, Launch, PodFacts, Request, ServiceView, Volume},
+    kubernetes::installation::path_of_version,
+    protocol::{Assignment, BINARY_VARIABLE, Launch, PodFacts, Request, ServiceView, Volume, switch_name},
 };
-
-/// The name of a script in [`SWITCHES_DIR`].
-pub(crate) fn switch_name(operation_id: &str, setup: Setup) -> String {
-    format!("{operation_id}.{}.sh", if setup == Setup::Changed { "changed" } else { "original" })
-}
 
 /// It may contain passwords.
 #[derive(Serialize, Deserialize)]

@@ -17,6 +17,7 @@ use rustix::{
     process::geteuid,
 };
 
+pub(crate) use crate::protocol::Entries;
 use crate::{
     child::read_all,
     host::{HostError, files::replace_with_mode, refuse, service_user},
@@ -24,9 +25,6 @@ use crate::{
 };
 
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
-/// For each key, the lines of its entry without the last line break. None if the file is not to have the key.
-pub(crate) type Entries = BTreeMap<String, Option<Vec<u8>>>;
 
 /// The entries of a change. A key whose value is not in `values` is left out.
 pub(crate) fn wanted(change: &Change, values: &BTreeMap<String, String>) -> Entries {

@@ -67,6 +67,10 @@ pub struct Rolling {
     pub programs: BTreeMap<BrokerId, Program>,
     /// That of the command.
     pub kedge_version: String,
+    /// A migration has restarted a node since, so the operation can be neither continued nor taken back. Only that node's
+    /// host knows.
+    #[serde(default)]
+    pub is_superseded: bool,
 }
 
 /// What a host reports before an operation is chosen.
@@ -114,6 +118,8 @@ pub enum Refusal {
     Unfinished(Change, &'static str),
     #[error("No operation has changed these nodes, so there is nothing to take back.")]
     NothingToTakeBack,
+    #[error("kedge migrate run has restarted nodes since the latest operation, so that cannot be taken back.")]
+    Superseded,
     #[error("Only the latest operation can be taken back, which is: {0}.")]
     NotTheLatest(Change),
     #[error(
@@ -297,10 +303,12 @@ pub fn choose(change: &Change, direction: Direction, survey: &Survey) -> Result<
         let procedure = &node.latest.as_ref()?.procedure;
         Some((procedure, procedure.rolling.as_ref()?))
     });
-    let Some((procedure, latest)) = stored.max_by_key(|(_, rolling)| rolling.number) else {
+    let Some((procedure, latest)) = stored.max_by_key(|(_, rolling)| (rolling.number, rolling.is_superseded)) else {
         return if direction == Direction::Back { Err(Refusal::NothingToTakeBack) } else { Ok(Choice::Begin(1)) };
     };
     match (direction, progress(procedure, survey), &latest.change) {
+        (Direction::Back, ..) if latest.is_superseded => return Err(Refusal::Superseded),
+        _ if latest.is_superseded => return Ok(Choice::Begin(latest.number + 1)),
         (Direction::Back, ..) if change.takes_back(&latest.change) => {}
         (Direction::Back, ..) => return Err(Refusal::NotTheLatest(latest.change.clone())),
         (_, (Progress::Begun, _), same) if same == change => {}
@@ -322,7 +330,7 @@ pub fn choose(change: &Change, direction: Direction, survey: &Survey) -> Result<
 
 /// A procedure without steps, with which the hosts of these nodes can be surveyed.
 pub fn for_survey(change: Change, cluster_id: String, ids: &BTreeSet<BrokerId>, kedge_version: String) -> Procedure {
-    let rolling = Rolling { number: 0, change, programs: BTreeMap::new(), kedge_version };
+    let rolling = Rolling { number: 0, change, programs: BTreeMap::new(), kedge_version, is_superseded: false };
     Procedure::of_rolling(rolling, cluster_id, ids.iter().map(|id| (*id, Node::default())).collect())
 }
 

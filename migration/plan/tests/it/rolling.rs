@@ -240,6 +240,18 @@ fn an_operation_continues_without_a_lost_host_unless_a_handover_needs_it() {
 }
 
 #[test]
+fn an_operation_ends_on_all_nodes_when_a_migration_restarts_one() {
+    let procedure = reversible(&Change::Upgrade, QUORUMS[1]);
+    let mut world = Simulation::new(&procedure, 12);
+    run(&procedure, until(StepName::FirstNode), &mut world).unwrap();
+    let mut survey = survey_of(&procedure, &mut world);
+    let on_broker = &mut survey.get_mut(&2).unwrap().latest.as_mut().unwrap().procedure;
+    on_broker.rolling.as_mut().unwrap().is_superseded = true;
+    assert_eq!(choice(&RESTART, Direction::Forward, &survey), "begin 8");
+    assert!(choice(&Change::Upgrade, Direction::Back, &survey).contains("cannot be taken back"));
+}
+
+#[test]
 fn back_with_other_keys_or_nodes_is_refused() {
     let procedure = reversible(&configure("a"), QUORUMS[0]);
     let survey = survey_of(&procedure, &mut Simulation::new(&procedure, 11));

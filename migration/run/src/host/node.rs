@@ -247,7 +247,7 @@ impl Node {
             stored.dependents.extend(dependents);
         })?;
         if self.rolling().is_none() {
-            self.store.forget_rolling()?;
+            self.store.supersede_rolling()?;
         }
         Ok(launch)
     }

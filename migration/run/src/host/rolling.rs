@@ -107,6 +107,10 @@ impl Record {
         self.procedure.rolling.as_ref().map_or(0, |rolling| rolling.number)
     }
 
+    pub(super) fn is_superseded(&self) -> bool {
+        self.procedure.rolling.as_ref().is_some_and(|rolling| rolling.is_superseded)
+    }
+
     fn baseline(&self) -> Result<&Baseline, HostError> {
         self.baseline.as_ref().map_or_else(|| refuse("its state before the operation was not recorded"), Ok)
     }
@@ -143,7 +147,7 @@ impl RollingNode<'_> {
     }
 
     pub(super) fn survey(&self) -> Result<NodeSurvey, HostError> {
-        let latest = self.store.read_latest()?.and_then(|stored| {
+        let latest = self.store.read_latest_of_all()?.and_then(|stored| {
             let Stored { intent, is_restarting, journal, rolling, .. } = stored;
             Some(Latest { procedure: rolling?.procedure, intent, is_restarting, journal })
         });

@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     HostError,
-    files::{Access, create_dir, read_optional, remove_file, replace_file},
+    files::{Access, create_dir, read_optional, replace_file},
     json, refuse,
     rolling::Record,
 };
@@ -129,8 +129,13 @@ impl Store {
         }))
     }
 
-    /// The state of the latest rolling operation, whichever that is.
+    /// The state of the latest rolling operation, whichever that is, unless a migration has superseded it.
     pub(super) fn read_latest(&self) -> Result<Option<Stored>, HostError> {
+        let is_in_force = |stored: &Stored| stored.rolling.as_ref().is_some_and(|record| !record.is_superseded());
+        Ok(self.read_latest_of_all()?.filter(is_in_force))
+    }
+
+    pub(super) fn read_latest_of_all(&self) -> Result<Option<Stored>, HostError> {
         self.read_any(ROLLING_FILE)
     }
 
@@ -139,9 +144,16 @@ impl Store {
         self.read_any(STATE_FILE)
     }
 
-    /// What a rolling operation would restore no longer fits a node that a migration changes.
-    pub(super) fn forget_rolling(&self) -> Result<(), HostError> {
-        self.check_lock().and_then(|()| remove_file(&self.dir.join(ROLLING_FILE)))
+    /// What a rolling operation would restore no longer fits a node that a migration changes. The operation itself stays,
+    /// so that the next one learns of its end even though the other hosts have not.
+    pub(super) fn supersede_rolling(&self) -> Result<(), HostError> {
+        self.check_lock()?;
+        let Some(Stored { stamp, rolling: Some(Record { mut procedure, .. }), .. }) = self.read_latest()? else {
+            return Ok(());
+        };
+        procedure.rolling.iter_mut().for_each(|rolling| rolling.is_superseded = true);
+        let stored = Stored { stamp, rolling: Some(Record::new(procedure, None)), ..Stored::default() };
+        replace_file(&self.dir.join(ROLLING_FILE), json(stored).to_string(), Access::Private)
     }
 
     pub(super) fn read(&self) -> Result<Stored, HostError> {

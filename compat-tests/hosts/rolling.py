@@ -61,6 +61,11 @@ def files():
     return [host.shell(f"cat {MIGRATION_FILE}") for host in HOSTS]
 
 
+def entries():
+    """The last entry of each key. One that was removed returns at the end of its file."""
+    return [dict(line.split("=", 1) for line in text.splitlines() if "=" in line) for text in files()]
+
+
 def starts():
     return [int(host.shell("journalctl -u kafka | grep -c 'Started kafka.service'")) for host in HOSTS]
 
@@ -136,10 +141,10 @@ def a_change_with_which_a_node_does_not_start_goes_back():
 
 @step
 def a_change_that_locks_the_operator_out_goes_back():
-    texts = files()
+    before = entries()
     assert "decides who can use the node" in rolling("configure --unset super.users --wait-timeout=20", (3, 4))
     rolling("configure --back --accept-downtime")
-    assert files() == texts
+    assert entries() == before
     clients.check()
 
 

@@ -14,7 +14,7 @@ const COMPLETE: &str = "is complete";
 const TAKEN_BACK: &str = "is taken back";
 /// What a run prints while a pod stops, and while the next one starts.
 const STOPPING: &str = "not exited yet";
-const STARTING: &str = "pod is starting or stopping";
+const STARTING: &str = "  starting ";
 
 impl Cluster {
     fn rolling_command(&self, arguments: &str) -> String {

@@ -122,7 +122,9 @@ fn a_voter_is_replaced_after_a_backup() {
         let mut load = Load::start(site, "kedge-bootstrap.kafka.svc:9092", TOPIC, 1, 20);
         load.wait_for_more(20, SOON);
         run(&page, "back-up");
-        page.succeed("grep -q orders metadata.backup");
+        page.succeed("sed -i 's,^resources: .*,resources: [kubernetes\\, kubernetes/backup.yaml],' kustomization.yaml");
+        run(&page, "schedule");
+        page.succeed("grep -q orders metadata.backup && grep -q orders latest.backup");
 
         let features = "kubectl exec kedge-broker-0 -- kedge features --bootstrap-server kedge-bootstrap:9092";
         page.succeed(&format!("{features} upgrade --feature kraft.version=1"));

@@ -1,4 +1,5 @@
 //! House rules: every module says what it is for, and no unfinished code, ignored test or overlong file or function stays.
+//! A page whose commands a test runs marks all of them.
 
 use std::path::Path;
 
@@ -26,6 +27,9 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
         {
             findings.extend(check_words(path, text));
         }
+        if let Some(text) = text.as_ref().filter(|_| path.extension().is_some_and(|e| e == "md")) {
+            findings.extend(check_marks(path, text));
+        }
     }
     for (path, file) in &tree.rust {
         findings.extend(check_header(path, file));
@@ -37,6 +41,14 @@ pub(crate) fn check(tree: &Tree) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// The test of such a page refuses it too, but that may be one of the long tests.
+fn check_marks(path: &Path, text: &str) -> Vec<Finding> {
+    let is_run = text.lines().any(|line| line.starts_with("```sh ") && line.contains(" run="));
+    let unmarked = text.lines().zip(1..).filter(|(line, _)| is_run && *line == "```sh");
+    let what = "a test runs the commands of this page: mark this one with run=PHASE, and run that phase";
+    unmarked.map(|(_, line)| Finding::new(path, line, "unmarked-command", what)).collect()
 }
 
 fn check_header(path: &Path, file: &Source) -> Option<Finding> {

@@ -522,6 +522,12 @@ fn no_test_is_ignored() {
 }
 
 #[test]
+fn a_page_that_a_test_runs_has_no_command_without_a_mark() {
+    check("docs/a.md", "```sh run=start\nls\n```\n```sh\nls\n```\n", "docs/a.md:4: unmarked-command");
+    check_passes("docs/a.md", "```sh\nls\n```\n");
+}
+
+#[test]
 fn files_stay_short() {
     let of = |lines: usize| "//! A.\n".to_string() + &"// why\n".repeat(lines - 1);
     check("broker/log/src/a.rs", &of(701), "broker/log/src/a.rs:1: long-file: 701 lines");

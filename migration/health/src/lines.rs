@@ -77,9 +77,10 @@ fn program(node: &Node) -> Option<String> {
 fn programs(status: &Status) -> String {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     status.nodes.iter().filter_map(program).for_each(|program| *counts.entry(program).or_default() += 1);
-    let up = status.nodes.iter().filter(|node| node.is_up()).count();
-    let parts = counts.into_iter().map(|(program, count)| format!(" · {count} × {program}"));
-    format!("{up} of {} up{}", status.nodes.len(), String::from_iter(parts))
+    let count = |state| status.nodes.iter().filter(|node| node.state() == state).count();
+    let unknown = Some(count(State::Unknown)).filter(|count| *count > 0).map(|count| format!(" · {count} unknown"));
+    let parts = unknown.into_iter().chain(counts.into_iter().map(|(program, count)| format!(" · {count} × {program}")));
+    format!("{} of {} up{}", count(State::Up), status.nodes.len(), String::from_iter(parts))
 }
 
 fn quorum(status: &Status) -> Option<String> {
@@ -103,7 +104,7 @@ fn partitions(status: &Status) -> Option<String> {
         thousands(it.total),
         counted(it.topics, "topics"),
         thousands(it.offline),
-        thousands(it.waiting),
+        it.waiting.map_or_else(|| "?".to_owned(), thousands),
         it.under_min_isr.map_or_else(|| "?".to_owned(), thousands),
         thousands(it.under_replicated)
     ))
@@ -196,7 +197,7 @@ fn handover(status: &Status) -> Option<String> {
 pub(crate) fn nodes_by_urgency(status: &Status) -> Vec<&Node> {
     let troubled = std::collections::BTreeSet::from_iter(status.problems.iter().flat_map(|it| &it.nodes));
     let mut nodes = Vec::from_iter(&status.nodes);
-    nodes.sort_by_key(|node| (node.is_up(), !troubled.contains(&node.id)));
+    nodes.sort_by_key(|node| (node.state() == State::Up, !troubled.contains(&node.id)));
     nodes
 }
 

@@ -4,6 +4,7 @@ use kedge_report::dashboard::ClusterPart;
 use maud::{Markup, html};
 
 use crate::{
+    cluster::State,
     lines::{self, COLUMNS, DETAILS_SHOWN},
     problems::Problem,
     status::Status,
@@ -49,7 +50,7 @@ fn nodes(status: &Status) -> Markup {
             thead { tr { @for column in COLUMNS { th { (column) } } } }
             tbody {
                 @for node in lines::nodes_by_urgency(status) {
-                    tr .bad[!node.is_up()] { @for cell in lines::row(status, node) { td .time { (cell) } } }
+                    tr .bad[node.state() != State::Up] { @for cell in lines::row(status, node) { td .time { (cell) } } }
                 }
             }
         }

@@ -113,8 +113,8 @@ pub struct Partitions {
     pub total: usize,
     /// They have no leader, or one that is down.
     pub offline: usize,
-    /// Their leader does not serve them until the logs are compared or repaired.
-    pub waiting: usize,
+    /// Their leader does not serve them until the logs are compared or repaired. None if a Kedge broker does not tell.
+    pub waiting: Option<usize>,
     /// None if `min.insync.replicas` is unknown for a partition that lacks a replica.
     pub under_min_isr: Option<usize>,
     /// As in Kafka's metric, this includes `under_min_isr`, and excludes `offline`.
@@ -192,10 +192,11 @@ impl Status {
 }
 
 impl Node {
-    /// Whether all of its roles are up.
-    pub(crate) fn is_up(&self) -> bool {
+    /// The worst state of its roles. A role that could not be asked does not count if the other has answered.
+    pub(crate) fn state(&self) -> State {
         let states = [self.broker.as_ref().map(|it| it.state), self.controller.as_ref().map(|it| it.state)];
-        states.into_iter().flatten().all(|state| state == State::Up)
+        let mut known = [State::Down, State::Fenced, State::Up].into_iter();
+        known.find(|state| states.contains(&Some(*state))).unwrap_or(State::Unknown)
     }
 }
 
@@ -270,11 +271,15 @@ impl Quorum {
 
 impl Partitions {
     fn of(cluster: &Cluster<'_>, sorted: &Sorted) -> Partitions {
+        let waiting = |broker: &Member<'_>| match broker.facts.map(|it| it.program) {
+            Some(Program::Kedge) => broker.broker_report().map(|it| it.waiting.count),
+            Some(Program::ApacheKafka) | None => Some(0),
+        };
         Partitions {
             topics: cluster.facts.partitions.as_ref().map_or(0, |it| it.table.topics.len()),
             total: sorted.total,
             offline: sorted.leaderless.count + sorted.silent_leader.count,
-            waiting: cluster.brokers.values().filter_map(Member::broker_report).map(|it| it.waiting.count).sum(),
+            waiting: cluster.brokers.values().map(waiting).sum(),
             under_min_isr: sorted.without_minimum.is_empty().then_some(sorted.under_min_isr.count),
             under_replicated: sorted.under_min_isr.count + sorted.stalled.count + sorted.under_replicated.count,
         }

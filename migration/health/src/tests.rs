@@ -335,3 +335,16 @@ fn texts_of_nodes_stay_text_and_can_be_hidden() {
         assert!(!hidden.contains("payroll") && !hidden.contains("mallory"), "{hidden}");
     }
 }
+
+#[test]
+fn the_overview_counts_only_what_is_known() {
+    let mut facts = kraft(4);
+    for id in 1..=3 {
+        *answer(&mut facts, Role::Controller, id) = Err(failure(FailureKind::LoginRejected));
+    }
+    *answer(&mut facts, Role::Broker, 4) = Err(failure(FailureKind::LoginRejected));
+    let old = node(&mut facts, Role::Broker, 2);
+    (old.report.broker, old.gap) = (None, Some(failure(FailureKind::NotServed)));
+    let screen = text::screen(&Status::of(&facts));
+    assert!(screen.contains("3 of 4 up · 1 unknown") && screen.contains("? waiting"), "{screen}");
+}

@@ -120,10 +120,9 @@ impl<'a> Observation<'a> {
         let pending = self.pending(step, restart, direction).len();
         match (restart.pace, direction) {
             (Pace::One | Pace::Last | Pace::Together, _) => pending.min(1),
-            (Pace::Remaining, Direction::Forward) | (Pace::AllButOne, Direction::Back) => {
-                pending.min(step.nodes.len() - 1)
-            }
-            (Pace::Remaining, Direction::Back) | (Pace::AllButOne, Direction::Forward) => pending.saturating_sub(1),
+            (Pace::Remaining, Direction::Forward) => pending.min(step.nodes.len() - 1),
+            (Pace::Remaining, Direction::Back) => pending.saturating_sub(1),
+            (Pace::RemainingButOne, _) => pending.min(step.nodes.len() - 1).saturating_sub(1),
             (Pace::Rolling, _) => pending,
         }
     }
@@ -203,8 +202,8 @@ impl<'a> Observation<'a> {
         let arrived = step.nodes.iter().filter(|id| has_arrived(id)).count();
         let needs_more = match (restart.pace, direction) {
             (Pace::One, Direction::Forward) => arrived == 0,
-            (Pace::Remaining, Direction::Back) => arrived > 1,
-            (Pace::AllButOne, Direction::Forward) => arrived + 1 < step.nodes.len(),
+            (Pace::Remaining | Pace::RemainingButOne, Direction::Back) => arrived > 1,
+            (Pace::RemainingButOne, Direction::Forward) => arrived + 1 < step.nodes.len(),
             (Pace::Last, Direction::Back) => arrived == step.nodes.len(),
             _ => true,
         };

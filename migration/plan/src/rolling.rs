@@ -445,7 +445,8 @@ fn add_move(
     steps.restart(StepName::FirstNode, &brokers, SETUPS, Pace::One);
     steps.restart(StepName::OtherNodes, &brokers, SETUPS, Pace::Remaining);
     if voters.len() >= FAULT_TOLERANT_VOTERS {
-        steps.restart(StepName::PassiveVoters, &voters, SETUPS, Pace::AllButOne);
+        steps.restart(StepName::FirstPassiveVoter, &voters, SETUPS, Pace::One);
+        steps.restart(StepName::PassiveVoters, &voters, SETUPS, Pace::RemainingButOne);
         steps.add(StepName::Take, &[]);
         steps.restart(StepName::LastVoter, &voters, SETUPS, Pace::Last);
     } else {

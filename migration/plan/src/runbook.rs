@@ -123,6 +123,7 @@ fn phase(step: StepName, direction: Direction) -> &'static str {
         | S::Restart
         | S::FirstNode
         | S::OtherNodes
+        | S::FirstPassiveVoter
         | S::PassiveVoters
         | S::Take
         | S::LastVoter => unreachable!("a rolling operation has no runbook"),

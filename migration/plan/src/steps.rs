@@ -94,6 +94,7 @@ pub enum StepName {
     Restart,
     FirstNode,
     OtherNodes,
+    FirstPassiveVoter,
     PassiveVoters,
     Take,
     LastVoter,
@@ -113,9 +114,9 @@ pub enum Pace {
     One,
     /// Those that an earlier step with [`Pace::One`] has left, one at a time.
     Remaining,
-    /// All but the active controller, one at a time.
-    AllButOne,
-    /// The one that an earlier step with [`Pace::AllButOne`] has left.
+    /// The same, except for the active controller.
+    RemainingButOne,
+    /// The one that an earlier step with [`Pace::RemainingButOne`] has left.
     Last,
     /// All, one at a time.
     Rolling,
@@ -179,7 +180,8 @@ impl StepName {
             StepName::Restart => "Restart the nodes",
             StepName::FirstNode => "Restart the first node",
             StepName::OtherNodes => "Restart the other nodes",
-            StepName::PassiveVoters => "Replace all voters but the leader",
+            StepName::FirstPassiveVoter => "Replace one voter that is not the leader",
+            StepName::PassiveVoters => "Replace the other voters, except the leader",
             StepName::Take => "Make Kedge the leader",
             StepName::LastVoter => "Replace the last voter",
         }
@@ -200,7 +202,7 @@ impl StepName {
     pub fn in_handover(self, direction: Direction) -> (StepName, Direction) {
         let reversed = if direction == Direction::Forward { Direction::Back } else { Direction::Forward };
         match self {
-            StepName::PassiveVoters => (StepName::OtherVoters, reversed),
+            StepName::FirstPassiveVoter | StepName::PassiveVoters => (StepName::OtherVoters, reversed),
             StepName::Take => (StepName::Handover, reversed),
             StepName::LastVoter => (StepName::FirstVoter, reversed),
             _ => (self, direction),
@@ -211,6 +213,7 @@ impl StepName {
         let reason = match self {
             StepName::OtherBrokers => "Watch the first broker until you trust it.",
             StepName::OtherNodes => "Watch the first node until you trust it.",
+            StepName::PassiveVoters => "Watch the first Kedge voter until you trust it. Next, Kedge takes the quorum.",
             StepName::KraftBrokers => {
                 "Watch the new controllers until you trust them. Apache Kafka 4 rejects clients older than Kafka 2.1."
             }

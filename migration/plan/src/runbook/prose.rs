@@ -91,6 +91,7 @@ impl Runbook<'_> {
             | S::Restart
             | S::FirstNode
             | S::OtherNodes
+            | S::FirstPassiveVoter
             | S::PassiveVoters
             | S::Take
             | S::LastVoter => unreachable!("a rolling operation has no runbook"),

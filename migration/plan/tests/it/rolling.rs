@@ -141,9 +141,21 @@ fn an_upgrade_begins_with_a_follower_and_waits_for_approval_after_it() {
 }
 
 #[test]
+fn a_move_to_kedge_waits_for_approval_while_apache_kafka_has_a_majority() {
+    for voters in QUORUMS {
+        let procedure = reversible(&TO_KEDGE, voters);
+        let mut world = Simulation::new(&procedure, 13);
+        world.unapproved = Some(StepName::PassiveVoters);
+        assert_eq!(run(&procedure, FORWARD, &mut world), Ok(Outcome::NeedsApproval(StepName::PassiveVoters)));
+        assert_eq!(world.stop_order.iter().filter(|id| voters.contains(id)).count(), 1);
+        assert_eq!(world.phase, Phase::HandedOver);
+        assert_ends(&procedure, BACK, &mut world);
+    }
+}
+
+#[test]
 fn a_change_with_which_a_node_does_not_start_reaches_no_second_node() {
-    for change in changes() {
-        let procedure = reversible(&change, QUORUMS[0]);
+    for procedure in all_procedures() {
         let mut world = Simulation::new(&procedure, 6);
         world.broken_setup = Some(Setup::Changed);
         for _ in 0..2 {

@@ -14,7 +14,7 @@ use kedge_report::view;
 use kedge_security::sasl::keys::{JaasSections, jaas_sections};
 use serde::Serialize;
 
-use crate::retention;
+use crate::retention::{self, Retention};
 
 #[derive(Debug, Serialize)]
 pub struct WrittenFile {
@@ -64,8 +64,8 @@ pub fn convert(from: &Path, cluster: &ClusterFacts) -> Result<ConvertedNode, Too
         let with_dynamic = |name: &str| if name == key { Some(value.clone()) } else { in_file(name) };
         // A temporary, short retention must not stay in force when the operator deletes the dynamic config. The two
         // compaction lags have to fit each other.
-        let is_safe_without =
-            retention::decides_retention(key) && retention::losses(&with_dynamic, &in_file).is_empty();
+        let is_safe_without = retention::decides_retention(key)
+            && retention::losses(&Retention::of_values(with_dynamic), &Retention::of_values(in_file)).is_empty();
         if !is_safe_without || key.ends_with("compaction.lag.ms") {
             converted.set(key, value);
         }

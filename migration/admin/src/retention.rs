@@ -1,9 +1,12 @@
-//! Finds the broker settings with which a node would delete records that it keeps now. Pure.
+//! Finds the broker settings with which a node would delete records that it keeps now.
 //!
 //! Every replica deletes by its own settings, so a rolling restart with such a change deletes all copies, and no rollback restores
 //! them. Topic configs and dynamic configs are not looked at. They may protect some topics, but rarely all.
 
-use kedge_config::key_spec;
+use std::collections::BTreeMap;
+
+use kedge_config::{Properties, client_keys, key_spec};
+use serde::{Deserialize, Serialize};
 
 /// How long records or offsets are kept, with the factor to a common unit. Of one group, the first key that is set counts.
 const LIMITS: [&[(&str, i128)]; 5] = [
@@ -15,30 +18,54 @@ const LIMITS: [&[(&str, i128)]; 5] = [
 ];
 const POLICY: &str = "log.cleanup.policy";
 
-/// Looks a key up in a node's settings.
-pub type Settings<'a> = &'a dyn Fn(&str) -> Option<String>;
+fn keys() -> impl Iterator<Item = &'static str> {
+    LIMITS.into_iter().flatten().map(|(key, _)| *key).chain([POLICY])
+}
 
-/// The key of a group that counts, with its factor and its value.
-fn in_force(group: &[(&'static str, i128)], settings: Settings<'_>) -> (&'static str, i128, String) {
-    let set = group.iter().find_map(|(key, factor)| Some((*key, *factor, settings(key)?.trim().to_owned())));
-    let default = |(key, factor): &(&'static str, i128)| Some((*key, *factor, key_spec(key)?.default?.to_owned()));
-    set.or_else(|| group.iter().find_map(default)).expect("each group has a key with a default")
+/// Those of a node's settings that decide which records it deletes.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Retention(BTreeMap<String, String>);
+
+impl Retention {
+    pub fn of_values(value: impl Fn(&str) -> Option<String>) -> Retention {
+        Retention(keys().filter_map(|key| Some((key.to_owned(), value(key)?.trim().to_owned()))).collect())
+    }
+
+    /// Reads the values of config providers on this machine. A reference stays if that fails, or if the result is no valid
+    /// value, which may be a secret.
+    pub fn of_file(file: &Properties) -> Retention {
+        let is_valid = |value: &&str| {
+            value.parse::<i64>().is_ok() || value.split(',').all(|it| matches!(it.trim(), "" | "compact" | "delete"))
+        };
+        Retention::of_values(|key| {
+            let needed = file.iter().filter(|(name, _)| *name == key || name.starts_with("config.providers"));
+            let resolved = client_keys(needed).ok();
+            resolved.as_ref().and_then(|it| it.get(key)).filter(is_valid).or(file.get(key)).map(str::to_owned)
+        })
+    }
+
+    /// The key of a group that counts, with its factor and its value.
+    fn in_force(&self, group: &[(&'static str, i128)]) -> (&'static str, i128, &str) {
+        let set = group.iter().find_map(|(key, factor)| Some((*key, *factor, self.0.get(*key)?.as_str())));
+        let default = |(key, factor): &(&'static str, i128)| Some((*key, *factor, key_spec(key)?.default?));
+        set.or_else(|| group.iter().find_map(default)).expect("each group has a key with a default")
+    }
 }
 
 /// Whether this key decides which records are deleted.
 pub fn decides_retention(key: &str) -> bool {
-    key == POLICY || LIMITS.iter().copied().flatten().any(|(known, _)| *known == key)
+    keys().any(|known| known == key)
 }
 
 /// One phrase for each setting that keeps less in `next`. A value that is not known here, such as a reference to a
-/// config provider, counts as less if it changes.
-pub fn losses(present: Settings<'_>, next: Settings<'_>) -> Vec<String> {
-    let amount = |(_, factor, value): &(&str, i128, String)| {
+/// custom config provider, counts as less if it changes.
+pub fn losses(present: &Retention, next: &Retention) -> Vec<String> {
+    let amount = |(_, factor, value): &(&str, i128, &str)| {
         value.parse::<i64>().ok().map(|number| if number < 0 { i128::MAX } else { i128::from(number) * factor })
     };
     let mut losses = Vec::new();
     for group in LIMITS.into_iter().chain([[(POLICY, 1)].as_slice()]) {
-        let (old, new) = (in_force(group, present), in_force(group, next));
+        let (old, new) = (present.in_force(group), next.in_force(group));
         let keeps_less = match (amount(&old), amount(&new)) {
             (Some(old), Some(new)) => new < old,
             _ if new.0 == POLICY => new.2.split(',').any(|it| !old.2.split(',').any(|old| old.trim() == it.trim())),
@@ -52,13 +79,26 @@ pub fn losses(present: Settings<'_>, next: Settings<'_>) -> Vec<String> {
 
 #[cfg(test)]
 mod tests {
-    use kedge_config::Properties;
-
     use super::*;
 
     fn lost(present: &str, next: &str) -> Vec<String> {
         let [present, next] = [present, next].map(|text| Properties::parse(&text.replace(' ', "\n")).unwrap());
-        losses(&|key| present.get(key).map(str::to_owned), &|key| next.get(key).map(str::to_owned))
+        losses(&Retention::of_file(&present), &Retention::of_file(&next))
+    }
+
+    #[test]
+    fn the_value_of_a_config_provider_is_compared_and_a_secret_is_not_shown() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "short=1\nlong=999\npassword=hunter2").unwrap();
+        let with = |key: &str| {
+            let provider = "config.providers=f config.providers.f.class=org.apache.kafka.common.config.provider.FileConfigProvider";
+            lost("", &format!("{provider} log.retention.hours=${{f:{}:{key}}}", file.path().display()))
+        };
+        assert_eq!(with("short"), ["log.retention.hours=1 instead of log.retention.hours=168"]);
+        assert_eq!(with("long"), [""; 0]);
+        for key in ["password", "missing"] {
+            assert!(with(key)[0].contains(&format!(":{key}}} instead of")), "{:?}", with(key));
+        }
     }
 
     #[test]

@@ -2,7 +2,7 @@
 //!
 //! `hosts` opens the hosts, `cluster` asks the nodes, `commands` completes the plan's command lines, and `canary` writes test records.
 //! `evidence` precedes an approval, `outage` a failure, and `ending` has the last step. `rolling` chooses a rolling
-//! operation, with the [`topology`] of the cluster.
+//! operation, with the [`topology`] of the cluster. `retention` keeps a restart from deleting records.
 
 mod canary;
 mod cluster;
@@ -11,6 +11,7 @@ mod ending;
 mod evidence;
 pub(crate) mod hosts;
 mod outage;
+mod retention;
 mod rolling;
 pub mod topology;
 
@@ -51,7 +52,7 @@ pub use self::{
 use crate::{
     child,
     hosts::Hosts,
-    protocol::{Check, ServiceView, Task},
+    protocol::{Check, ServiceView, Task, TaskOutput},
 };
 
 /// What the operator has asked for.
@@ -246,8 +247,11 @@ impl<'a> Driver<'a> {
         let mut warnings: Vec<(String, Vec<BrokerId>)> = Vec::new();
         for (id, output) in self.hosts.check(&ids, check)? {
             self.operator.show_service(id, &self.name_and_host(id), &output.service);
-            if let Some(next) = output.retention.filter(|_| observed.nodes[&id].intent.is_none()) {
-                self.check_running_retention(id, &next)?;
+            match output.retention.map_or(Ok(()), |next| self.check_running_retention(id, &observed.nodes[&id], &next))
+            {
+                // The broker may need a node that an interrupted run has stopped. A rolling operation asks again before its stop.
+                Err(Failure::NotYet(reason)) => self.warn(&self.procedure.node_name(id), reason),
+                result => result?,
             }
             for warning in output.warnings {
                 match warnings.iter_mut().find(|(known, _)| *known == warning) {
@@ -331,10 +335,14 @@ impl<'a> Driver<'a> {
         Ok(())
     }
 
+    fn perform(&mut self, id: BrokerId, task: Task) -> Result<TaskOutput, Failure> {
+        let mut output = self.hosts.perform(id, task)?;
+        output.warnings.drain(..).for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
+        Ok(output)
+    }
+
     fn task(&mut self, id: BrokerId, task: Task) -> Result<String, Failure> {
-        let output = self.hosts.perform(id, task)?;
-        output.warnings.into_iter().for_each(|warning| self.warn(&self.procedure.node_name(id), warning));
-        Ok(output.text)
+        self.perform(id, task).map(|output| output.text)
     }
 
     fn feature_levels(&mut self, id: BrokerId) -> Result<String, Failure> {

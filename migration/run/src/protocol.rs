@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use kedge_admin::retention::Retention;
 use kedge_files::names::run::{
     APACHE_4_SCRIPT, FILES_DIR, KEDGE_SCRIPT, MIGRATION_SCRIPT, SELF_CONTAINED_SCRIPT, STOPPED_SCRIPT,
 };
@@ -265,9 +266,18 @@ pub struct TaskOutput {
     pub text: String,
     pub warnings: Vec<String>,
     pub java: JavaNeeds,
-    /// In the check before a rolling operation: the settings of the node's next file that decide which records it deletes.
-    pub retention: Option<BTreeMap<String, String>>,
+    /// That of the node's next file, from the checks before its first restart.
+    pub retention: Option<Retention>,
     pub service: ServiceView,
+}
+
+impl TaskOutput {
+    /// For a container in which no task can run.
+    pub(crate) fn without_way_back_check() -> TaskOutput {
+        let warning =
+            "Its container cannot be asked, so its original retention is not compared with that of its new file.";
+        TaskOutput { warnings: vec![warning.to_owned()], ..TaskOutput::default() }
+    }
 }
 
 /// What a run changes on a host, for the preview.

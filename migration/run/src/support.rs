@@ -51,12 +51,12 @@ pub fn collect_hosts(
             // The ID and the direction of a run are needed only for its actions.
             let set =
                 StatefulSet::open(&procedure, pods, (String::new(), Direction::Forward), limits.source(), assign)?;
-            let run = set.state_of_run();
-            Ok::<_, Failure>((Arc::new(set), run))
+            let runs = set.state_of_runs();
+            Ok::<_, Failure>((Arc::new(set), runs))
         };
-        let (set, run) = within(limits.source(), open).map_err(ToolError::new)?.map_err(ToolError::new)?;
+        let (set, runs) = within(limits.source(), open).map_err(ToolError::new)?.map_err(ToolError::new)?;
         let ask = |id: BrokerId| {
-            deliver(id, set.collect_support(id, &run, limits));
+            deliver(id, set.collect_support(id, &runs, limits));
             Ok(())
         };
         in_parallel(set.ids().iter().map(|id| (id, *id)), ask).map(drop).map_err(ToolError::new)

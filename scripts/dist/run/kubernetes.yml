@@ -12,6 +12,8 @@ rules:
   - {apiGroups: [""], resources: [configmaps], verbs: [get, create, patch, delete]}
   - {apiGroups: [""], resources: [pods], verbs: [get, create, delete]}
   - {apiGroups: [""], resources: [pods/exec], verbs: [get, create]}
+  # Only for kedge support-bundle.
+  - {apiGroups: [""], resources: [pods/log], verbs: [get]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -22,7 +22,9 @@ impl Driver<'_> {
     pub(super) fn evidence(&mut self, step: StepName) -> String {
         let mut parts = vec![self.programs(), self.canary_figures()];
         match step {
-            StepName::OtherBrokers | StepName::OtherNodes => parts.push(Ok(wrapped("watch    ", WATCH))),
+            StepName::OtherBrokers | StepName::OtherNodes | StepName::PassiveVoters => {
+                parts.push(Ok(wrapped("watch    ", WATCH)))
+            }
             StepName::KraftBrokers | StepName::Finalize => parts.extend([self.time_in_state(), self.comparison()]),
             StepName::UpgradeFeatures => parts.push(self.coming_features()),
             StepName::CleanUp => parts.push(self.coming_clean_up()),

@@ -3,11 +3,11 @@
 //! The hosts are asked first, because the cluster may not answer while an interrupted operation has a node stopped.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     time::{Duration, Instant},
 };
 
-use kedge_admin::{places::Places, retention};
+use kedge_admin::places::Places;
 use kedge_config::{Effect, effect};
 use kedge_files::names::run::APACHE_4_FILE;
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
@@ -88,20 +88,14 @@ fn must_be_in_file(key: &str) -> bool {
         || matches!(effect(key), Some(Effect::Refused(_)))
 }
 
-/// The value from the properties file, among the synonyms in the output of `kedge configs --describe --all`.
-fn static_value(output: &str, key: &str) -> Option<String> {
-    let (_, rest) = output.split_once(&format!("STATIC_BROKER_CONFIG:{key}="))?;
-    let synonyms = rest.lines().next()?.trim_end_matches('}');
-    let end = [", STATIC_BROKER_CONFIG:", ", DEFAULT_CONFIG:"].iter().filter_map(|next| synonyms.find(next)).min();
-    Some(synonyms[..end.unwrap_or(synonyms.len())].to_owned())
-}
-
 impl Driver<'_> {
     /// Has the host record what the node runs, and write its new files.
     pub(super) fn stage(&mut self, id: BrokerId) -> Result<(), Failure> {
         let needs_facts = self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver;
         let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
-        self.task(id, Task::Stage(facts.map(Box::new))).map(drop)
+        let output = self.perform(id, Task::Stage(facts.map(Box::new)))?;
+        let status = self.inspect(&[id])?[&id];
+        output.retention.map_or(Ok(()), |next| self.check_running_retention(id, &status, &next))
     }
 
     /// The hosts check only the files, and Kedge reads its listeners' settings nowhere else.
@@ -140,34 +134,6 @@ impl Driver<'_> {
             others.into_iter().filter(|key| effect(key).is_none() && key != APACHE_RELEASE).collect();
         self.warn("Kedge ignores these dynamic broker configs", unknown.join(", "));
         Ok(())
-    }
-
-    /// The file may have been edited since the broker started, so `next` is compared with what the broker has read then.
-    pub(super) fn check_running_retention(
-        &mut self,
-        id: BrokerId,
-        next: &BTreeMap<String, String>,
-    ) -> Result<(), Failure> {
-        // The broker reports the value of a reference, which is not known here.
-        let has_reference = next.values().any(|value| value.contains("${"));
-        if self.settings.accepts_loss || has_reference || !self.procedure.nodes[&id].is_broker() {
-            return Ok(());
-        }
-        let describe = commands::current(self.settings, self.procedure).describe_configs(Some(id)).words("--all");
-        let (output, name) = (self.kedge(&describe.arguments())?, self.procedure.node_name(id));
-        if output.code != Some(0) {
-            self.warn(&format!("the file of {name} is not compared with its running retention"), output.text());
-            return Ok(());
-        }
-        let losses = retention::losses(&|key| static_value(&output.stdout, key), &|key| next.get(key).cloned());
-        match losses.is_empty() {
-            true => Ok(()),
-            false => Err(failed(format!(
-                "The file of {name} has changed since its start. It would delete records that it keeps now, with {}. That cannot \
-                 be undone. To allow it, pass --accept-loss.",
-                losses.join(", and ")
-            ))),
-        }
     }
 
     /// Fails before the first stop if a later one would need `--accept-downtime`.
@@ -213,16 +179,6 @@ impl Driver<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn the_value_of_the_file_is_found_behind_a_dynamic_one() {
-        let output = "  a=1 sensitive=false synonyms={DYNAMIC_BROKER_CONFIG:a=1, STATIC_BROKER_CONFIG:a=x, y, DEFAULT_CONFIG:a=z}\n  \
-            b=2 sensitive=false synonyms={STATIC_BROKER_CONFIG:b=2}\n  c=3 sensitive=false synonyms={DEFAULT_CONFIG:c=3}";
-        assert_eq!(
-            ["a", "b", "c"].map(|key| static_value(output, key)),
-            [Some("x, y".to_owned()), Some("2".to_owned()), None]
-        );
-    }
 
     #[test]
     fn dynamic_listeners_and_logins_keep_a_cluster_from_moving_to_kedge() {

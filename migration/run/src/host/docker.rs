@@ -364,7 +364,12 @@ impl Driver for Docker {
     fn perform(&self, job: Job) -> Result<TaskOutput, HostError> {
         match job.task {
             Task::Check(check) if check.is_going_back => {
-                engine::by_valid_name(&image_of(&self.record()?.original)).map(|_| TaskOutput::default())
+                engine::by_valid_name(&image_of(&self.record()?.original))?;
+                // `--back` has to work when a new image does not.
+                match NodeProcess::find(&self.status()?.pids)? {
+                    Some(_) => self.perform_in(&job, &self.assignment.node_dir()),
+                    None => Ok(TaskOutput::without_way_back_check()),
+                }
             }
             Task::Check(_) => self.check(&job),
             _ => self.perform_in(&job, &self.assignment.node_dir()),

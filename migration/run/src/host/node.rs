@@ -319,7 +319,7 @@ impl Node {
         let notes = std::mem::take(&mut output.service.notes);
         output.service = self.driver.view();
         match self.rolling() {
-            Some(node) if check.is_going_back => node.review_return()?,
+            Some(node) if check.is_going_back => node.review_return(&mut output.service)?,
             Some(node) => node.review(&launch, &mut output.service)?,
             None => {}
         }

@@ -257,10 +257,16 @@ impl RollingNode<'_> {
         Ok(())
     }
 
-    /// Refuses a node that cannot go back.
-    pub(super) fn review_return(&self) -> Result<(), HostError> {
+    /// Refuses a node that cannot go back, and says what will change.
+    pub(super) fn review_return(&self, view: &mut ServiceView) -> Result<(), HostError> {
         let stored = self.store.read()?;
-        let image = record_of(&stored).baseline.as_ref().and_then(|baseline| baseline.image.as_ref());
+        let baseline = record_of(&stored).baseline.as_ref();
+        match self.change {
+            Change::Restart { .. } => view.changed_files.clear(),
+            Change::Configure { .. } => view.changed_files = baseline.iter().map(|it| it.file.clone()).collect(),
+            Change::Upgrade | Change::Move { .. } => {}
+        }
+        let image = baseline.and_then(|baseline| baseline.image.as_ref());
         self.driver.images().zip(image).map_or(Ok(()), |(images, image)| images.check_has(image))
     }
 

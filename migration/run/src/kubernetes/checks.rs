@@ -11,7 +11,7 @@ use super::{
     images::TrialPod,
     installation::{self, Installation},
     kubectl::Mode,
-    objects::text,
+    objects::{reason_not_ready, text},
     requirements,
     snapshot::Snapshot,
     template::User,
@@ -67,6 +67,27 @@ impl StatefulSet {
             ids.iter().for_each(|id| outputs.entry(*id).or_default().warnings.push(warning.clone()));
         }
         Ok(outputs)
+    }
+
+    /// The original settings may delete records. `--back` has to work when a new image does not, so it uses only the pods that are
+    /// ready, and the copies of Kedge that they have.
+    pub(super) fn check_return(
+        &self,
+        ids: &[BrokerId],
+        check: Check,
+    ) -> Result<BTreeMap<BrokerId, TaskOutput>, Failure> {
+        let (snapshot, directory) = (self.snapshot(ids)?, &self.workload.directory);
+        in_parallel(ids.iter().map(|id| (id, *id)), |id| {
+            let is_ready = self.is_steady(&snapshot, id)
+                && snapshot.pods.get(&id).is_some_and(|pod| reason_not_ready(pod).is_none());
+            let can_be_asked = is_ready && !self.in_pod(id, |shell| installation::is_missing(shell, directory))?;
+            let mut output = match can_be_asked {
+                true => self.perform_in(&snapshot, id, Task::Check(check))?,
+                false => TaskOutput::without_way_back_check(),
+            };
+            output.service.name.clone_from(&self.name);
+            Ok(output)
+        })
     }
 
     fn check_requirements(&self, snapshot: &Snapshot) -> Result<(), Failure> {

@@ -99,8 +99,7 @@ impl Hosts for StatefulSets {
         self.collect(ids, |set, own| match set.is_rolling() {
             true if check.is_going_back => set.check_way_back(own, check),
             true => set.check_rolling(own, check),
-            // `--back` has to work when a new image does not.
-            false if check.is_going_back => Ok(BTreeMap::new()),
+            false if check.is_going_back => set.check_return(own, check),
             false => set.check_forward(own, check),
         })
     }

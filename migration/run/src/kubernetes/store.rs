@@ -124,11 +124,11 @@ impl Store {
         Stored::parse_any(object.map_or(&Value::Null, |object| &object["data"]), keys).map_err(|it| self.failure(it))
     }
 
-    /// The state and the journal of the latest rolling operation, whichever that is.
-    pub(super) fn read_latest(&self) -> Result<Option<(Stored, Vec<Entry>)>, Failure> {
+    /// The state and the journal in these keys, whichever plan or operation they belong to.
+    pub(super) fn read_any(&self, keys: [&str; 2]) -> Result<Option<(Stored, Vec<Entry>)>, Failure> {
         let data = &self.kubectl.get(&self.name)?.unwrap_or_default()["data"];
         let with_journal = |stored: Stored| stored.journal(data).map(|journal| (stored, journal));
-        let latest = Stored::parse_any(data, ROLLING_KEYS).and_then(|stored| stored.map(with_journal).transpose());
+        let latest = Stored::parse_any(data, keys).and_then(|stored| stored.map(with_journal).transpose());
         latest.map_err(|reason| self.failure(reason))
     }
 

@@ -3,10 +3,7 @@
 use std::sync::Arc;
 
 use kedge_metadata_state::BrokerId;
-use kedge_plan::{
-    state::{Entry, Nodes},
-    world::Failure,
-};
+use kedge_plan::{state::Entry, world::Failure};
 use kedge_support::{
     collection::Collection,
     files::printed_tail,
@@ -18,29 +15,45 @@ use serde_json::{Value, json};
 use super::{
     StatefulSet,
     objects::{items, named, text},
+    stored::{MIGRATION_KEYS, ROLLING_KEYS, Stored},
 };
 use crate::{
     host::support::gather_pod_view,
     protocol::{PodView, Request, SupportRequest},
 };
 
+/// What the ConfigMap says about the migration and the latest rolling operation, with their journals.
+pub(crate) struct Runs {
+    migration: Option<(Stored, Vec<Entry>)>,
+    rolling: Option<(Stored, Vec<Entry>)>,
+}
+
 impl StatefulSet {
-    pub(crate) fn state_of_run(&self) -> Result<(Nodes, Vec<Entry>), Failure> {
-        Ok((self.inspect(&self.ids())?, self.store.read_with_journal()?.1))
+    /// It is read as it is stored, because the StatefulSet may be in a state that every run refuses.
+    pub(crate) fn state_of_runs(&self) -> Result<Runs, Failure> {
+        Ok(Runs { migration: self.store.read_any(MIGRATION_KEYS)?, rolling: self.store.read_any(ROLLING_KEYS)? })
     }
 
-    /// `run` has what the ConfigMap says about the run.
     pub(crate) fn collect_support(
         self: &Arc<Self>,
         id: BrokerId,
-        run: &Result<(Nodes, Vec<Entry>), Failure>,
+        runs: &Result<Runs, Failure>,
         limits: Limits,
     ) -> Collection {
         let mut view = self.pod_view(id, limits);
-        match run {
-            Ok((nodes, journal)) => {
-                view.state["run"] = json!(nodes.get(&id));
-                view.state["journal"] = json!((self.ids().first() == Some(&id)).then_some(journal));
+        match runs {
+            Ok(Runs { migration, rolling }) => {
+                let is_first = self.ids().first() == Some(&id);
+                for (name, (stored, journal)) in [("run", migration), ("rolling", rolling)]
+                    .into_iter()
+                    .filter_map(|(name, state)| Some((name, state.as_ref()?)))
+                {
+                    view.state[name] = json!({
+                        "operation": stored.rolling.as_ref().map(|it| &it.procedure.rolling),
+                        "node": stored.nodes.get(&id),
+                        "journal": is_first.then_some(journal),
+                    });
+                }
             }
             Err(failure) => view.gaps.push(("the state of the run".to_owned(), failure.to_string())),
         }

@@ -7,7 +7,7 @@ use kedge_plan::{
     world::Failure,
 };
 
-use super::{StatefulSet, kubectl::Shell};
+use super::{StatefulSet, kubectl::Shell, stored::ROLLING_KEYS};
 use crate::{
     host::{
         command_line::CommandLine,
@@ -129,7 +129,7 @@ impl StatefulSet {
         if let Some(refusal) = snapshot.rolling(&self.workload).and_then(|set| set.refusal()) {
             return Err(Failure::Failed(format!("{}: {refusal}", self.name)));
         }
-        let latest = self.store.read_latest()?;
+        let latest = self.store.read_any(ROLLING_KEYS)?;
         // Such a pod may end at any moment, and its operation has to be continued anyway.
         let is_restarting =
             |id: &BrokerId| latest.iter().any(|(it, _)| it.nodes.get(id).is_some_and(|node| node.is_restarting));

@@ -5,7 +5,7 @@ use std::{
     process::Command,
 };
 
-use kedge_admin::{kraft_properties, places::ZOOKEEPER_TIMEOUT};
+use kedge_admin::{kraft_properties, places::ZOOKEEPER_TIMEOUT, retention::Retention};
 use kedge_client::tool::{ToolError, block_on, in_file, jvm_options, read_properties};
 use kedge_config::{
     DirectoryState, Properties, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring,
@@ -198,6 +198,7 @@ fn check_file(job: &Job, path: &Path, output: &mut TaskOutput) -> Result<(), Too
     let mut properties = read_properties(path)?;
     properties.settle_directories(DirectoryState::under).map_err(ToolError::new)?;
     let file = NodeFile::read(&properties).map_err(ToolError::new)?;
+    output.retention = Some(Retention::of_file(&properties));
     if assignment.node.is_broker() {
         match kraft_properties::stored_node_id(&file.log_dirs, &assignment.cluster_id)? {
             Some(id) if id == assignment.node_id => {}

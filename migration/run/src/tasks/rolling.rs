@@ -6,7 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_admin::{kraft_properties, retention};
+use kedge_admin::{
+    kraft_properties,
+    retention::{self, Retention},
+};
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::{DirectoryState, Properties, Verdict, judge_lines, kraft::NodeFile};
 use kedge_files::names::run::{APACHE_4_FILE, MIGRATION_FILE};
@@ -73,8 +76,7 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
     };
     let new = Merged::write(job, &entries, dir.path())?;
     check_node_id(job, present.as_ref().unwrap_or(&new))?;
-    let of_retention = new.properties.iter().filter(|(key, _)| retention::decides_retention(key));
-    output.retention = Some(of_retention.map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
+    output.retention = Some(Retention::of_file(&new.properties));
     match change {
         Change::Configure { set, unset, .. } => {
             if let Some(key) = set.union(unset).find(|key| job.launch.overrides.contains_key(*key)) {
@@ -125,8 +127,7 @@ fn check_node_id(job: &Job, merged: &Merged) -> Result<(), ToolError> {
 }
 
 fn check_retention(job: &Job, present: &Merged, next: &Merged) -> Result<(), ToolError> {
-    let [present, next] = [present, next].map(|it| move |key: &str| it.properties.get(key).map(str::to_owned));
-    let losses = retention::losses(&present, &next);
+    let losses = retention::losses(&Retention::of_file(&present.properties), &Retention::of_file(&next.properties));
     match losses.is_empty() || job.assignment.accepts_loss || !job.assignment.node.is_broker() {
         true => Ok(()),
         false => Err(ToolError(format!(
@@ -224,6 +225,7 @@ pub(super) fn stage(job: &Job, cluster: Option<&ClusterFacts>, output: &mut Task
             let dir = tempfile::tempdir()?;
             let merged = Merged::write(job, &settings::Entries::new(), dir.path())?;
             check_node_id(job, &merged)?;
+            output.retention = Some(Retention::of_file(&merged.properties));
             let converted = Properties::parse(&convert_for_apache_4(&merged.path, cluster, output)?);
             replace(&path, self_contained::text_of(&converted.map_err(ToolError::new)?, true)?.as_bytes())
         }

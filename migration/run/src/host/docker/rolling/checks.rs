@@ -5,6 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
+use kedge_admin::retention::decides_retention;
 use kedge_files::names::run::COMPOSE_FILE;
 use kedge_plan::{rolling::Change, steps::Setup};
 use kedge_report::view::quoted;
@@ -37,7 +38,9 @@ const LISTED_FILES_MAX: usize = 5;
 
 pub(super) fn perform(driver: &RollingContainer, job: &Job) -> Result<TaskOutput, HostError> {
     let is_going_back = matches!(job.task, Task::Check(check) if check.is_going_back);
-    if is_going_back && !settings::has_log_dirs(&job.former_entries) {
+    let may_delete =
+        settings::has_log_dirs(&job.former_entries) || job.former_entries.keys().any(|key| decides_retention(key));
+    if is_going_back && !may_delete {
         return Ok(TaskOutput::default());
     }
     let (container, has_file) = (driver.description()?, job.launch.properties_file.is_some());

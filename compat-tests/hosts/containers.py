@@ -308,6 +308,11 @@ def a_container_restarts_during_the_migration():
 
 @step
 def going_back_restores_the_containers():
+    (file,) = DIRECTORY.glob("run/node-2-*/files/migration.properties")
+    text = file.read_text()
+    file.write_text(f"{text}log.retention.ms=-1\n")
+    assert "--accept-loss" in run("--back", 3)
+    file.write_text(text)
     run("--back")
     assert images() == STATE["images"] and identities() == STATE["identities"]
     assert docker("exec", "shop-b-1", "cat", OWN_FILE) == "by hand"
@@ -422,6 +427,12 @@ def a_change_with_which_a_container_does_not_start_goes_back():
 
 
 @step
+def a_longer_retention_is_not_taken_back_by_accident():
+    rolling("configure --nodes 2 --set log.retention.ms=-1")
+    assert "--accept-loss" in refused("configure --back")
+
+
+@step
 def the_move_to_apache_kafka_goes_back():
     assert "apache/kafka is Apache Kafka 4.4" in kedge("rolling move plan --to apache-4", 0)
     kill("move --to apache-4", after="'start '[st]*")
@@ -447,7 +458,7 @@ def the_move_to_apache_kafka_is_killed_and_repeated():
 @step
 def the_move_to_kedge_is_killed_and_repeated():
     kill("move --to kedge", after="rename*")
-    rolling("move --to kedge")
+    rolling("move --to kedge --approve passive-voters")
     assert images() == [MOVING_TAG] * 3 and images_of_compose(services()) == of_each("Image")[:2]
     check_nothing_is_lost()
 

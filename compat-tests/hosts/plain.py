@@ -36,6 +36,15 @@ def a_separate_controller_gets_a_unit_that_starts_at_boot():
 
 
 @step
+def going_back_does_not_shorten_the_retention():
+    file = KAFKA3.shell("ls /var/lib/kedge-run/node-*/files/migration.properties")
+    KAFKA3.shell(f"echo log.retention.hours=720 >>{file}")
+    assert "log.retention.hours=168 instead of log.retention.hours=720" in run("--back", code=3)
+    assert_runs(KEDGE)
+    KAFKA3.shell(f"sed -i '$d' {file}")
+
+
+@step
 def going_back_removes_the_controller():
     run("--back")
     assert KAFKA2.show("LoadState", CONTROLLER) == "not-found"

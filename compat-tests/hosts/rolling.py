@@ -11,7 +11,7 @@ import clients
 import cluster
 from cluster import APACHE_4, AS_ADMIN, KEDGE, assert_runs
 from commands import HOME, PACE, PLAN, TRANSCRIPT, cluster_id, command, plan, run
-from hosts import HOSTS, KAFKA1, KAFKA2, succeed
+from hosts import HERE, HOSTS, KAFKA1, KAFKA2, succeed, wait_for
 from scenario import main, step
 
 RELEASE = Path(os.environ["KEDGE_CACHE"], "last-release/bin/kedge")
@@ -122,6 +122,28 @@ def the_upgrade_is_killed_and_repeated():
 
 
 @step
+def the_timer_takes_a_backup():
+    units = KAFKA1.root / "etc/systemd/system"
+    for unit in (HERE / "../../scripts/dist/systemd").glob("kedge-backup.*"):
+        (units / unit.name).write_text(unit.read_text().replace("/usr/bin/kedge", "/opt/kedge/bin/kedge"))
+    KAFKA1.shell("install -m 600 -o kafka /home/ops/admin.properties /etc/kafka/backup.properties")
+    options = "CLIENT_OPTIONS=--controller-config /etc/kafka/backup.properties"
+    for name, text in {
+        "service": f'[Service]\nEnvironment=CONTROLLERS=kafka1:9093,kafka2:9093 KEEP=1 "{options}"\n',
+        "timer": "[Timer]\nOnCalendar=*:*:0/2\nRandomizedDelaySec=0\nAccuracySec=1\n",
+    }.items():
+        (units / f"kedge-backup.{name}.d").mkdir()
+        (units / f"kedge-backup.{name}.d/override.conf").write_text(text)
+    KAFKA1.shell("systemctl daemon-reload; systemctl start kedge-backup.service")
+    first = KAFKA1.shell("ls /var/lib/kedge-backup/*.backup")
+    KAFKA1.shell("systemctl enable --now kedge-backup.timer")
+    wait_for("the next backup to replace the first", lambda: not KAFKA1.test(f"test -e {first}"), 60)
+    KAFKA1.shell("systemctl disable --now kedge-backup.timer")
+    wait_for("the end of the backup", lambda: KAFKA1.show("ActiveState", "kedge-backup") == "inactive", 60)
+    KAFKA1.shell("/opt/kedge/bin/kedge metadata-quorum backup --verify /var/lib/kedge-backup/*.backup", "kafka")
+
+
+@step
 def a_wrong_change_stops_no_node():
     before, texts = starts(), files()
     assert "num.partitions" in rolling("configure --set num.partitions=many", (3,))
@@ -135,6 +157,8 @@ def a_change_with_which_a_node_does_not_start_goes_back():
     texts = files()
     # Only the start finds out that sshd has this port.
     assert "has exited on broker" in rolling("configure --set kedge.admin.listen=0.0.0.0:22", (3,))
+    preview = command("./kedge rolling configure plan --back", (0, 3))
+    assert "migration.properties" in preview and "kafka.service.d" not in preview
     rolling("configure --back")
     assert files() == texts
 
@@ -149,8 +173,21 @@ def a_change_that_locks_the_operator_out_goes_back():
 
 
 @step
+def a_change_that_keeps_the_followers_out_is_not_complete():
+    before = entries()
+    listeners = "advertised.listeners=CLIENT://kafka2:9092,INTERNAL://kafka2:9099"
+    waited = rolling(f"configure --nodes 2 --set {listeners} --wait-timeout=75", (3,))
+    assert "is in sync with it" in waited
+    rolling("configure --back --accept-downtime")
+    assert entries() == before
+    clients.check()
+
+
+@step
 def the_change_is_killed_and_repeated():
     before = starts()
+    # The node's user cannot give the new file this group.
+    KAFKA2.shell(f"chgrp root {MIGRATION_FILE}; chmod 640 {MIGRATION_FILE}")
     (HOME / "new.properties").write_text(f"plugin.password={NEW_PASSWORD}\n")
     change = "configure --set num.replica.fetchers=2 --set-file new.properties --unset group.initial.rebalance.delay.ms"
     kill_at("stopping", change)
@@ -158,6 +195,7 @@ def the_change_is_killed_and_repeated():
     rolling(change)
     assert static_config("num.replica.fetchers") == ["2"] * 3
     assert static_config("group.initial.rebalance.delay.ms") == ["3000"] * 3
+    assert KAFKA2.shell(f"stat -c '%U %G %a' {MIGRATION_FILE}") == "kafka kafka 600"
     assert "have these settings already" in rolling(change)
     assert_restarts(before, [1, 1, 1])
 
@@ -189,7 +227,9 @@ def the_move_to_apache_kafka_is_killed_and_repeated():
 def the_move_to_kedge_is_killed_and_repeated():
     before = starts()
     kill_at("starting", "move --to kedge")
-    kill_at("handover take --execute", "move --to kedge")
+    assert "--approve passive-voters" in rolling("move --to kedge", (5,))
+    assert sum(any(KEDGE in line for line in host.processes()) for host in HOSTS) == 1
+    kill_at("handover take --execute", "move --to kedge --approve passive-voters")
     rolling("move --to kedge")
     assert_runs(KEDGE)
     assert_restarts(before, [1, 1, 1])

@@ -117,14 +117,14 @@ impl Hooked {
     }
 
     /// Runs `kedge rolling inventory`, and completes its file.
-    pub fn write_inventory(&mut self, cluster_id: &str) {
+    pub fn write_inventory(&mut self) {
         self.tool("rolling inventory --out plan").success().unwrap();
         let text = fs::read_to_string(self.path("plan/inventory.properties")).unwrap();
         let id = |line: &str| line.strip_prefix("node.")?.split_once('.')?.0.parse().ok();
         let brokers = self.node_ids();
         self.voters =
             text.lines().filter_map(id).filter(|id| !brokers.contains(id)).map(|id| (id, String::new())).collect();
-        cluster_id.clone_into(&mut self.cluster_id);
+        text.lines().find_map(|line| line.strip_prefix("cluster.id=")).unwrap().clone_into(&mut self.cluster_id);
         self.complete_inventory();
     }
 
@@ -141,7 +141,10 @@ impl Hooked {
         );
         for id in self.node_ids() {
             // The site prints its logs after a failure.
-            symlink(self.log(id), self.site.log_file(&format!("node-{id}"))).unwrap();
+            let link = self.site.log_file(&format!("node-{id}"));
+            if !link.is_symlink() {
+                symlink(self.log(id), link).unwrap();
+            }
             // No test may open the default admin port.
             let file = format!("plan/controller-{id}.properties");
             if self.path(&file).exists() {

@@ -50,6 +50,7 @@ fn a_browser_follows_a_migration_forward_and_back() {
     browser.wait_for_text("#mirror", "equal");
     browser.wait_for_text("#next", "kedge migrate finalize");
     assert_eq!(browser.text("#rollback .figure").unwrap(), "possible");
+    browser.screenshot(1200, &pictures.join("dashboard.png"));
 
     subject.command("hold", &[HOSTILE_REASON]).success().unwrap();
     browser.wait_for_text("#hold", HOSTILE_REASON);

@@ -1,4 +1,4 @@
-//! `kedge rolling` with the hook driver, on clusters that began in KRaft mode. `long_systemd` has it after a migration.
+//! `kedge rolling` with the hook driver, on clusters that no run has migrated. `long_systemd` has it after a migration.
 
 #[cfg(feature = "long")]
 mod long;
@@ -35,7 +35,9 @@ fn start(site: &TestSite, controllers: Vec<KafkaConfig>, brokers: Vec<KafkaConfi
     fs::set_permissions(&binary, fs::Permissions::from_mode(0o755)).unwrap();
     for config in controllers.into_iter().chain(brokers) {
         let (id, config) = (node_id(&config), config.with("kedge.admin.listen", ""));
-        Kedge::format(site, &config, TEST_CLUSTER_ID, &[]);
+        if config.properties().get("process.roles").is_some() {
+            Kedge::format(site, &config, TEST_CLUSTER_ID, &[]);
+        }
         fs::copy(config.write().unwrap(), cluster.path(&format!("server {id}.properties"))).unwrap();
         let command =
             format!("cd '{dir}' && exec bin/kedge server 'server {id}.properties' --override num.io.threads=3");
@@ -44,7 +46,7 @@ fn start(site: &TestSite, controllers: Vec<KafkaConfig>, brokers: Vec<KafkaConfi
     }
     wait_until_brokers_know_each_other(&bootstrap);
     create_in_sync(&bootstrap, "orders", (4, bootstrap.split(',').count() as i16), &[]);
-    cluster.write_inventory(TEST_CLUSTER_ID);
+    cluster.write_inventory();
     cluster
 }
 

@@ -47,6 +47,7 @@ fn assert_mistakes_change_nothing(cluster: &Hooked) {
         ),
         ("plan/inventory.properties", &format!("hook={}", swapping_hook.display()), "this service is broker 2"),
         ("server 2.properties", "num.partitions=many", "num.partitions"),
+        ("server 2.properties", "log.retention.minutes=5", "log.retention.minutes=5 instead of"),
     ] {
         let before = cluster.append(file, line);
         cluster.run("", 3, words);

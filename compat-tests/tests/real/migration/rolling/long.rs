@@ -5,7 +5,9 @@ use kedge_harness::{
     cluster::Shape,
     hooked::run_with_kills,
     load::Load,
+    wire,
 };
+use kedge_protocol::messages::{ControllerRegistrationRequest, controller_registration_request::Listener};
 use kedge_real_parts::ClassPath;
 
 use super::*;
@@ -24,11 +26,53 @@ fn assert_a_new_log_directory_with_replicas_stays(cluster: &Hooked) {
     cluster.rolling("configure --back", 3, "it would lose the replicas");
 }
 
+/// Apache Kafka keeps the registration of a controller that has left the quorum.
+fn register_a_former_controller(voters: &[String]) {
+    let listener =
+        Listener { name: "CONTROLLER".to_owned(), host: "127.0.0.1".to_owned(), port: 1, security_protocol: 0 };
+    let request =
+        ControllerRegistrationRequest { controller_id: 3999, listeners: vec![listener], ..Default::default() };
+    let accepts = |voter: &String| wire::call(voter, 0, &request, SOON).is_ok_and(|it| it.error_code == 0);
+    wait_for("the registration", || voters.iter().any(accepts));
+}
+
+#[test]
+fn a_migration_returns_to_the_script_of_an_earlier_upgrade() {
+    let site = TestSite::new("rolling-then-plan").unwrap();
+    let shape = Shape { n_zookeeper_servers: 1, n_controllers: 0, n_brokers: 2 };
+    // The controller listener needs another name then, and so the plan restarts the brokers.
+    let with_controller_listener = |config: KafkaConfig| {
+        let listeners = format!("PLAINTEXT://{},CONTROLLER://127.0.0.1:{}", config.bootstrap(), site.next_port());
+        (config.with("listeners", &listeners).with("advertised.listeners", &listeners))
+            .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT")
+    };
+    let nodes = ClusterBuilder::new(&site, Route::None, shape).each_broker(with_controller_listener).configure();
+    let connect = nodes.brokers[0].properties().get("zookeeper.connect").unwrap().to_owned();
+    let mut cluster = start(&site, Vec::new(), nodes.brokers);
+    // The inventory has another path than the nodes' own command.
+    cluster.rolling("upgrade --approve other-nodes", 0, "is complete");
+    let scripts =
+        |cluster: &Hooked| [1, 2].map(|id| cluster.hook("status", id).split_once("script=").unwrap().1.to_owned());
+    let upgraded = scripts(&cluster);
+    assert!(upgraded.iter().all(|script| script.ends_with("/start.sh\n")), "{upgraded:?}");
+
+    fs::remove_dir_all(cluster.path("plan")).unwrap();
+    let voter = (1, format!("127.0.0.1:{}", site.next_port()));
+    cluster.plan(&connect, [voter].into_iter(), "--route combined --to kedge");
+    cluster.run("--approve other-brokers --accept-downtime", 5, "--approve finalize");
+    assert_ne!(scripts(&cluster), upgraded);
+    cluster.run("--back --accept-downtime", 0, "original program");
+    assert_eq!(scripts(&cluster), upgraded);
+    assert!(!runs_old_version(&cluster, 1) && has_config(&cluster, 1, "num.io.threads=3"));
+    create_in_sync(&cluster.bootstrap, "afterwards", (1, 2), &[]);
+}
+
 #[test]
 fn separate_controllers_and_brokers_survive_a_kill_at_every_event() {
     let site = TestSite::new("rolling-kills").unwrap();
     let shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 2 };
     let nodes = ClusterBuilder::new(&site, Route::KRaft, shape).configure();
+    let voters: Vec<String> = nodes.controllers.iter().map(|it| it.address_of("CONTROLLER")).collect();
     let cluster = start(&site, nodes.controllers, nodes.brokers);
     cluster.install_apache(ClassPath::Kafka3_9_2);
     let ids = [1, 2, 3000, 3001, 3002];
@@ -55,7 +99,8 @@ fn separate_controllers_and_brokers_survive_a_kill_at_every_event() {
     with_kills("move --to apache-4", 0);
     cluster.assert_on_apache_4();
     assert!(has_config(&cluster, 1, "num.io.threads=3"));
-    with_kills("move --to kedge --approve other-nodes", 0);
+    register_a_former_controller(&voters);
+    with_kills("move --to kedge --approve other-nodes,passive-voters", 0);
     assert!(ids.iter().all(|id| cluster.command_line(*id).contains("kedge\0server")));
     with_kills("move --to kedge --back", 0);
     cluster.assert_on_apache_4();

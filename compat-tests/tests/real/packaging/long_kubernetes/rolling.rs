@@ -155,10 +155,14 @@ fn a_migrated_cluster_is_upgraded_reconfigured_and_moved() {
         cluster.rolling("move plan --to apache-4", 0, COMPLETE);
         assert_eq!(cluster.pods_running("4.4.0"), PODS);
         cluster.script("run", 3, "this plan has ended");
+        cluster.script("kedge support-bundle --plan plan --output case.tar.gz; tar xzf case.tar.gz", 0, "");
+        cluster.script("grep other-brokers case/hosts/node-0/pod.json", 0, "");
+        cluster.script("grep first-voter case/hosts/node-0/pod.json", 0, "");
         load.wait_for_more(20, SOON);
 
         cluster.kill_rolling("move plan --to kedge", STARTING);
-        cluster.rolling("move plan --to kedge", 0, COMPLETE);
+        cluster.rolling("move plan --to kedge", 5, "--approve passive-voters");
+        cluster.rolling("move plan --to kedge --approve passive-voters", 0, COMPLETE);
         assert_eq!(cluster.versions(PODS), [NEW; 3]);
         cluster.rolling("move plan --to kedge --back", 0, TAKEN_BACK);
         cluster.rolling("move plan --to apache-4 --approve upgrade-features", 0, COMPLETE);

@@ -191,7 +191,10 @@ fn a_stateful_set_goes_back_and_then_to_apache_4() {
         cluster.wait_until_in_sync();
 
         cluster.script("run --approve other-brokers", 5, "--approve finalize");
-        cluster.script("run --back", 0, "original program");
+        let file = "/data/kedge-run/files/migration.properties";
+        cluster.kubectl(&format!("exec {first} -- sh -c 'echo log.retention.ms=-1 >>{file}'"));
+        cluster.script("run --back", 3, "--accept-loss");
+        cluster.script("run --back --accept-loss", 0, "original program");
         assert_eq!(cluster.pods_running("kafka.Kafka /generated/"), PODS);
         assert_eq!(cluster.spec(), original);
 

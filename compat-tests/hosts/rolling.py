@@ -126,8 +126,9 @@ def the_timer_takes_a_backup():
     units = KAFKA1.root / "etc/systemd/system"
     for unit in (HERE / "../../scripts/dist/systemd").glob("kedge-backup.*"):
         (units / unit.name).write_text(unit.read_text().replace("/usr/bin/kedge", "/opt/kedge/bin/kedge"))
-    KAFKA1.shell("install -m 600 -o kafka /home/ops/admin.properties /etc/kafka/backup.properties")
-    options = "CLIENT_OPTIONS=--controller-config /etc/kafka/backup.properties"
+    KAFKA1.shell("install -m 600 -o kafka /home/ops/plan/controller-{client,secret}.properties /etc/kafka")
+    KAFKA1.shell("sed -i s,/home/ops/plan,/etc/kafka, /etc/kafka/controller-client.properties")
+    options = "CLIENT_OPTIONS=--controller-config /etc/kafka/controller-client.properties"
     for name, text in {
         "service": f'[Service]\nEnvironment=CONTROLLERS=kafka1:9093,kafka2:9093 KEEP=1 "{options}"\n',
         "timer": "[Timer]\nOnCalendar=*:*:0/2\nRandomizedDelaySec=0\nAccuracySec=1\n",

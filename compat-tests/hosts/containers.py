@@ -25,6 +25,8 @@ ADDRESSES = {"zookeeper": "10.94.0.100", "kafka1": "10.94.0.101", "kafka2": "10.
 # The engine's own DNS needs iptables.
 EXTRA_HOSTS = [f"{name}:{address}" for name, address in ADDRESSES.items()]
 COMPOSE_FILE = DIRECTORY / "compose.yaml"
+# The first cluster's clean-up removes them.
+OLD_IMAGES = DIRECTORY / "old-images.tar"
 OWN_FILE = "/etc/kafka/own/truststore.jks"
 RELEASE = engine.CACHE / "last-release/bin/kedge"
 # It stands for another image before an upgrade.
@@ -267,6 +269,7 @@ def start_docker():
     engine.start_containerd()
     STATE["engine"] = engine.start()
     STATE["image"] = engine.build_images()
+    docker("save", f"--output={OLD_IMAGES}", "wurstmeister/kafka", "confluentinc/cp-kafka", "bitnami/kafka")
 
 
 @step
@@ -369,6 +372,7 @@ def the_engine_restarts():
 @step
 def a_second_cluster_is_migrated_without_the_clean_up():
     remove_cluster()
+    docker("load", f"--input={OLD_IMAGES}")
     engine.with_binary(STATE["image"], os.environ["KEDGE_BIN"], MOVING_TAG)
     STATE["former"] = image_id(MOVING_TAG)
     create_with_compose()

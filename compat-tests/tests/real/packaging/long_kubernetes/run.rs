@@ -144,12 +144,12 @@ fn assert_a_support_bundle_has_every_pod(cluster: &Cluster, failed: &str) {
     cluster.script("kedge support-bundle --plan plan --output case.tar.gz", 2, "Kedge cannot run in the pod");
     cluster.script("tar xzf case.tar.gz && grep -r hunter2 case", 1, "");
     for (id, pod) in PODS.into_iter().enumerate() {
-        let read = |name: &str, words| cluster.script(&format!("cat case/hosts/node-{id}/{name}"), 0, words);
+        let read = |name: &str, words: &str| cluster.script(&format!("cat case/hosts/node-{id}/{name}"), 0, words);
         if pod == failed {
             read("logs/previous-output.log", "migration.properties");
             read("pod.json", "restartCount");
         } else {
-            read("logs/output.log", "started");
+            read("logs/output.log", cluster.kubectl(&format!("logs {pod}")).lines().next().unwrap());
             read("settings/in-use.properties", "zookeeper.connect=");
         }
     }

@@ -177,8 +177,10 @@ def a_change_that_locks_the_operator_out_goes_back():
 def a_change_that_keeps_the_followers_out_is_not_complete():
     before = entries()
     listeners = "advertised.listeners=CLIENT://kafka2:9092,INTERNAL://kafka2:9099"
-    waited = rolling(f"configure --nodes 2 --set {listeners} --wait-timeout=75", (3,))
-    assert "is in sync with it" in waited
+    change = f"configure --nodes 2 --set {listeners}"
+    assert "the canary can no longer write" in rolling(f"{change} --wait-timeout=60", (3,))
+    # The ISRs have shrunk by now. With min.insync.replicas=1, the canary would write again.
+    assert "is in sync with it" in rolling(f"{change} --wait-timeout=5 --no-canary", (3,))
     rolling("configure --back --accept-downtime")
     assert entries() == before
     clients.check()

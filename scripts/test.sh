@@ -119,7 +119,7 @@ test_long() {
         prepare_real_tests "${build_real_tests[@]}"
         stage build-kedge "${build_kedge[@]}"
     fi
-    if grep -qE '^(chaos|scale)-' <<<"$parts"; then stage last-release "${set_up[@]}" setup_last_release; fi
+    if grep -qE '^(chaos|hosts|kubernetes)-' <<<"$parts"; then stage last-release "${set_up[@]}" setup_last_release; fi
     for part in $parts; do
         group=${part%-*}
         case "$group" in

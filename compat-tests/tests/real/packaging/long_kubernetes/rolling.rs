@@ -4,7 +4,7 @@ use kedge_harness::{SOON, load::Load, topics::create_in_sync};
 use kedge_real_parts::TestSite;
 
 use super::{
-    TOPIC, follow, images, in_kubernetes_with,
+    TOPIC, follow, images, in_kubernetes, in_kubernetes_with,
     run::{self, BOOTSTRAP, Cluster, PODS, SASL_LOGIN},
 };
 
@@ -132,6 +132,15 @@ fn configure(cluster: &Cluster) {
     cluster.assert_config("num.partitions=7");
 }
 
+fn assert_works_on_apache_4(cluster: &Cluster, mut load: Load) {
+    cluster.restart(PODS[0]);
+    assert_eq!(cluster.pods_running("4.4.0"), PODS);
+    assert!(!cluster.kubectl("get statefulsets,pods,configmaps -o json").contains("hunter2"));
+    create_in_sync(BOOTSTRAP, "afterwards", (3, 3), &[]);
+    load.wait_for_more(20, SOON);
+    assert_eq!(load.stop_and_judge(SOON).faults, []);
+}
+
 #[test]
 fn a_migrated_cluster_is_upgraded_reconfigured_and_moved() {
     let name = "rolling::a_migrated_cluster_is_upgraded_reconfigured_and_moved";
@@ -158,7 +167,21 @@ fn a_migrated_cluster_is_upgraded_reconfigured_and_moved() {
         cluster.script("kedge support-bundle --plan plan --output case.tar.gz; tar xzf case.tar.gz", 0, "");
         cluster.script("grep other-brokers case/hosts/node-0/pod.json", 0, "");
         cluster.script("grep first-voter case/hosts/node-0/pod.json", 0, "");
+        cluster.assert_config("num.partitions=7");
+        assert_works_on_apache_4(&cluster, load);
+    });
+}
+
+#[test]
+fn a_cluster_on_apache_kafka_moves_to_kedge_and_back() {
+    in_kubernetes("rolling::a_cluster_on_apache_kafka_moves_to_kedge_and_back", |site| {
+        let mut cluster = Cluster::start(site, "sasl");
+        let mut load = Load::start(site, BOOTSTRAP, TOPIC, 1, 20);
         load.wait_for_more(20, SOON);
+        cluster.plan_with_sasl();
+        cluster.append("plan/inventory.properties", "dns.cache.seconds=5");
+        cluster.script("run --approve other-brokers,finalize", 0, "The migration is complete");
+        cluster.rolling("move plan --to apache-4", 0, COMPLETE);
 
         cluster.kill_rolling("move plan --to kedge", STARTING);
         cluster.rolling("move plan --to kedge", 5, "--approve passive-voters");
@@ -166,13 +189,7 @@ fn a_migrated_cluster_is_upgraded_reconfigured_and_moved() {
         assert_eq!(cluster.versions(PODS), [NEW; 3]);
         cluster.rolling("move plan --to kedge --back", 0, TAKEN_BACK);
         cluster.rolling("move plan --to apache-4 --approve upgrade-features", 0, COMPLETE);
-        cluster.restart(PODS[0]);
-        assert_eq!(cluster.pods_running("4.4.0"), PODS);
-        cluster.assert_config("num.partitions=7");
-        assert!(!cluster.kubectl("get statefulsets,pods,configmaps -o json").contains("hunter2"));
-        create_in_sync(BOOTSTRAP, "afterwards", (3, 3), &[]);
-        load.wait_for_more(20, SOON);
-        assert_eq!(load.stop_and_judge(SOON).faults, []);
+        assert_works_on_apache_4(&cluster, load);
     });
 }
 

@@ -58,6 +58,16 @@ impl Cluster {
         self.page.run_phase_with("plan", &[("--route combined --to apache-4", options.to_owned())]);
     }
 
+    /// Without an authorizer, the brokers accept the voters' addresses only from their own user.
+    pub(super) fn plan_with_sasl(&mut self) {
+        self.append("server.properties", &self.kubectl("exec kafka-0 -- cat /generated/server.properties"));
+        self.append(
+            "node.properties",
+            &format!("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n{SASL_LOGIN}"),
+        );
+        self.plan("--route combined --to kedge --from server.properties --command-config node.properties");
+    }
+
     pub(super) fn kubectl(&self, arguments: &str) -> String {
         let output = self.page.shell(&format!("kubectl {arguments}"));
         assert!(output.status.success(), "{arguments}: {output:?}");
@@ -209,9 +219,7 @@ fn a_stateful_set_goes_back_and_then_to_apache_4() {
 fn a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start() {
     in_kubernetes("run::a_stateful_set_with_sasl_ends_on_kedge_after_a_failed_start", |site| {
         let mut cluster = Cluster::start(site, "sasl");
-        cluster.append("server.properties", &cluster.kubectl("exec kafka-0 -- cat /generated/server.properties"));
-        cluster.plan("--route combined --to kedge --from server.properties");
-        cluster.append("plan/controller-client.properties", SASL_LOGIN);
+        cluster.plan_with_sasl();
         let mut load = Load::start(site, BOOTSTRAP, TOPIC, 1, 20);
         load.wait_for_more(20, SOON);
         cluster.script("run", 5, "nothing renews: /generated/jaas.conf");

@@ -22,17 +22,24 @@ const OLDEST_PROTOCOL: Release = Release(3, 4);
 /// The first one with which a broker in migration mode may have several log directories.
 const OLDEST_PROTOCOL_WITH_DIRECTORIES: Release = Release(3, 7);
 
-const AUTHORIZER: &str = "authorizer.class.name";
+/// The key that decides the formats of a broker's requests, internal topics and znodes.
+pub const PROTOCOL: &str = "inter.broker.protocol.version";
+/// The key that names the authorizer.
+pub const AUTHORIZER: &str = "authorizer.class.name";
 const ALLOW_EVERYONE: &str = "allow.everyone.if.no.acl.found";
 const SUPER_USERS: &str = "super.users";
 const ACL_PLACE: &str = "authorizer.zookeeper.url";
 const PRINCIPAL_BUILDER: &str = "principal.builder.class";
 const CONTROL_PLANE_LISTENER: &str = "control.plane.listener.name";
-const ACL_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
-/// The ACL authorizer before Kafka 2.4, and the default principal builder before Kafka 1.0.
-const OLD_ACL_AUTHORIZER: &str = "kafka.security.auth.SimpleAclAuthorizer";
-const OLD_PRINCIPAL_BUILDER: &str = "org.apache.kafka.common.security.auth.DefaultPrincipalBuilder";
-const DEFAULT_PRINCIPAL_BUILDER: &str = "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
+/// The authorizer for ACLs in ZooKeeper.
+pub const ACL_AUTHORIZER: &str = "kafka.security.authorizer.AclAuthorizer";
+/// The same before Kafka 2.4. Kafka 3.0 removed it.
+pub const OLD_ACL_AUTHORIZER: &str = "kafka.security.auth.SimpleAclAuthorizer";
+/// The default principal builder.
+pub const DEFAULT_PRINCIPAL_BUILDER: &str =
+    "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder";
+/// The same before Kafka 1.0. Kafka 3.0 removed it.
+pub const OLD_PRINCIPAL_BUILDER: &str = "org.apache.kafka.common.security.auth.DefaultPrincipalBuilder";
 /// Stands for a value that is set on a broker, but on none of the nodes that show theirs.
 const HIDDEN: &str = "(not shown)";
 
@@ -85,6 +92,16 @@ impl ApacheSettings {
     /// Whether the value is `true`.
     pub fn is_true(&self, key: &str) -> bool {
         self.get(key).is_some_and(is_true)
+    }
+
+    /// Whether its protocol version is too low for migration mode.
+    pub fn has_old_protocol(&self) -> bool {
+        !self.get(PROTOCOL).is_some_and(|it| it.parse::<Release>().is_ok_and(|it| it >= self.oldest_protocol()))
+    }
+
+    fn oldest_protocol(&self) -> Release {
+        let has_directories = self.get("log.dirs").is_some_and(|dirs| dirs.trim_end_matches(',').contains(','));
+        if has_directories { OLDEST_PROTOCOL_WITH_DIRECTORIES } else { OLDEST_PROTOCOL }
     }
 
     /// Whether Apache Kafka would reject this ID in migration mode, as one in the range of generated IDs.
@@ -148,11 +165,9 @@ fn obstacles(findings: &ApacheFindings, voters: &BTreeSet<BrokerId>) -> Vec<Stri
         Some(Ok(settings)) => settings,
     };
     let mut obstacles = Vec::new();
-    let has_directories = settings.get("log.dirs").is_some_and(|dirs| dirs.trim_end_matches(',').contains(','));
-    let needed = if has_directories { OLDEST_PROTOCOL_WITH_DIRECTORIES } else { OLDEST_PROTOCOL };
-    let protocol = settings.get("inter.broker.protocol.version").unwrap_or("unknown");
-    if !protocol.parse::<Release>().is_ok_and(|release| release >= needed) {
-        obstacles.push(format!("inter.broker.protocol.version is {protocol}, but must be at least {needed}"));
+    if settings.has_old_protocol() {
+        let (protocol, needed) = (settings.get(PROTOCOL).unwrap_or("unknown"), settings.oldest_protocol());
+        obstacles.push(format!("{PROTOCOL} is {protocol}, but must be at least {needed}"));
     }
     if is_migrating {
         let listed = settings.get("controller.quorum.voters").unwrap_or_default().split(',');

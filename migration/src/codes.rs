@@ -136,6 +136,18 @@ codes! {
          inter.broker.protocol.version 3.4 or later (3.7 with several log directories). Checking its settings \
          requires the DescribeConfigs permission on the cluster.",
         "Correct what is shown for each broker, and restart the brokers that you changed.";
+    pub ZOOKEEPER_TOO_OLD 210 Block, "ZooKeeper servers that are too old for Apache Kafka 3.9",
+        "The route apache-brokers upgrades the brokers to Apache Kafka 3.9, which needs ZooKeeper 3.5 or later.",
+        "Upgrade ZooKeeper to 3.8.3 or later, or take another route.";
+    pub ZOOKEEPER_UNTESTED 211 Warn, "ZooKeeper servers that may be older than Apache Kafka 3.9 asks for",
+        "Apache Kafka's upgrade notes ask for ZooKeeper 3.8.3 or later. Its ZooKeeper client also supports 3.5 to \
+         3.8.2. A server's version is unknown if it is down, needs TLS, or has the command srvr turned off.",
+        "Check the version of these servers. Before you upgrade the brokers, upgrade ZooKeeper to 3.8.3 or later if \
+         you can.";
+    pub UPGRADE_TOPIC_CONFIGS 212 Block, "topic configs with which Apache Kafka 3.9 does not start",
+        "Older versions accept flush.messages=0, a segment.index.bytes below 4, and remote.storage.enable=true on a \
+         cluster without tiered storage. A broker of 3.9 reads the configs of all topics at its start.",
+        "Change or delete these configs with kafka-configs.";
     pub QUORUM_STATE_NONE 301 Block, "the quorum was created in KRaft mode",
         "The controllers were first started without zookeeper.metadata.migration.enable=true. Such a quorum cannot \
          take over a ZooKeeper cluster once it holds brokers, topics or configs.",

@@ -89,9 +89,10 @@ impl Hooked {
         }
     }
 
-    /// Installs the brokers' version in `kafka`, and Apache Kafka 4.4 beside it.
+    /// Installs the brokers' version in `kafka`, and Apache Kafka 3.9 and 4.4 beside it.
     pub fn install_apache(&self, version: ClassPath) {
         install(&self.site, "kafka", version);
+        install(&self.site, "kafka 3", ClassPath::Kafka3_9_2);
         install(&self.site, "kafka 4", ClassPath::Kafka4_4_0);
     }
 
@@ -133,8 +134,8 @@ impl Hooked {
         self.append(
             "plan/inventory.properties",
             &format!(
-                "connection=local\nsudo=false\nkedge={}\nhook={dir}/hook\nkafka.home={dir}/kafka\nkafka4.home={dir}/kafka 4\n\
-                 directory={dir}/run state\ncontroller.user={}",
+                "connection=local\nsudo=false\nkedge={}\nhook={dir}/hook\nkafka.home={dir}/kafka\nkafka3.home={dir}/kafka 3\n\
+                 kafka4.home={dir}/kafka 4\ndirectory={dir}/run state\ncontroller.user={}",
                 KedgeProcess::binary().unwrap().display(),
                 self.site.shell("id -un", "").unwrap().stdout
             ),

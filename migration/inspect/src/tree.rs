@@ -48,6 +48,8 @@ use crate::{brokers::address_of, security};
 const CALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// Limit of a probe of one server.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
+/// How much of the answer to `srvr` is read.
+const SRVR_BYTES_MAX: u64 = 4096;
 /// Between a pass that failed and the next.
 const PASS_PAUSE: Duration = Duration::from_millis(200);
 /// The znodes of Kafka that a migration reads. An ensemble may hold other programs' znodes beside them.
@@ -274,6 +276,24 @@ async fn is_zookeeper(server: &str) -> std::io::Result<bool> {
     let mut stream = TcpStream::connect(server).await?;
     stream.write_all(b"srvr").await?;
     Ok(stream.read(&mut [0; 64]).await? > 0)
+}
+
+/// The major, minor and patch version of each server. None for one that does not tell it.
+pub async fn server_versions(ensemble: &Ensemble) -> BTreeMap<String, Option<[u16; 3]>> {
+    let ask = async |server: &str| {
+        let mut stream = TcpStream::connect(server).await.ok()?;
+        stream.write_all(b"srvr").await.ok()?;
+        let mut answer = String::new();
+        stream.take(SRVR_BYTES_MAX).read_to_string(&mut answer).await.ok()?;
+        let mut numbers = answer.strip_prefix("Zookeeper version: ")?.split(['.', '-', ',']).map(|it| it.parse().ok());
+        Some([numbers.next()??, numbers.next()??, numbers.next()??])
+    };
+    let mut versions = BTreeMap::new();
+    for server in ensemble.connect.split('/').next().unwrap_or_default().split(',') {
+        let version = if ensemble.access.tls.is_none() { timeout(PROBE_TIMEOUT, ask(server)).await.ok() } else { None };
+        versions.insert(server.to_owned(), version.flatten());
+    }
+    versions
 }
 
 /// The metadata in ZooKeeper, in the form that `verify` compares.

@@ -6,6 +6,8 @@ use kedge_config::{SecurityProtocol, jvm_monitoring::Loss};
 use kedge_metadata_state::{BrokerId, oldest_peer_version::Release};
 use kedge_migration::{apache_brokers::ApacheSettings, readiness::Problem};
 
+use crate::upgrade::ZooKeeperVersion;
+
 #[derive(Clone, Debug)]
 pub struct Cluster {
     pub id: String,
@@ -20,6 +22,10 @@ pub struct Cluster {
     pub partitions_without_spare_replica: usize,
     /// ZooKeeper has passwords or tokens, which the controllers can use only with the brokers' secrets.
     pub has_secrets: bool,
+    /// The keys of the default quota for client IDs.
+    pub default_client_quotas: BTreeSet<String>,
+    /// Each ZooKeeper server, with its version if it has told that.
+    pub zookeeper_versions: BTreeMap<String, Option<ZooKeeperVersion>>,
     /// What preflight would report now.
     pub problems: Vec<Problem>,
     /// The settings with which Kedge would not start.

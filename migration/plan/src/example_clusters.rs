@@ -14,6 +14,8 @@ pub fn cluster_of(size: i32, apache_release: Option<Release>, (listener, protoco
             ("sasl.mechanism.inter.broker.protocol", "PLAIN".to_owned()),
             ("broker.rack", format!("rack-{}", id / 2)),
             ("num.partitions", "12".to_owned()),
+            ("listeners", format!("{listener}://:{}", 9092 + u16::from(id == 2))),
+            ("inter.broker.protocol.version", format!("{}-IV0", apache_release.unwrap_or(Release(3, 9)))),
         ];
         let values = values.map(|(key, value)| (key.to_owned(), value)).into();
         let settings = ApacheSettings { values, in_file: ["num.partitions".to_owned()].into(), ..Default::default() };
@@ -43,6 +45,8 @@ pub fn cluster_of(size: i32, apache_release: Option<Release>, (listener, protoco
         partitions: 2_400,
         partitions_without_spare_replica: 0,
         has_secrets: false,
+        default_client_quotas: Default::default(),
+        zookeeper_versions: [("zk1:2181".to_owned(), Some([3, 8, 4]))].into(),
         problems: vec![Problem::new(codes::BROKER_NOT_KEDGE, ["broker 1".to_owned()])],
         refusals: Vec::new(),
         local_monitoring: Default::default(),

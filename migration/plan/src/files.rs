@@ -12,12 +12,18 @@ use kedge_config::{
     Properties,
     kraft::{listener_prefix, property_line},
 };
-use kedge_files::names::run::{ADDITIONS_FILE_SUFFIX, CLIENT_FILE, CONTROLLER_FILE_PREFIX};
+use kedge_files::names::run::{ADDITIONS_FILE_SUFFIX, CLIENT_FILE, CONTROLLER_FILE_PREFIX, UPGRADE_FILE_SUFFIX};
 use kedge_metadata_state::BrokerId;
 use kedge_security::{Secret, sasl::jaas};
 
 use self::writer::{Values, Writer};
-use super::{cluster::Broker, controller_listener::Credentials, layout::Layout};
+use super::{
+    cluster::Broker,
+    controller_listener::Credentials,
+    layout::Layout,
+    routes::Route,
+    upgrade::{self, Upgrade},
+};
 
 /// The name of the config provider that reads a broker's file.
 pub const BROKER_PROVIDER: &str = "brokerfile";
@@ -69,6 +75,10 @@ pub fn additions_file_name(broker_id: BrokerId) -> String {
     format!("broker-{broker_id}{ADDITIONS_FILE_SUFFIX}")
 }
 
+pub fn upgrade_file_name(broker_id: BrokerId) -> String {
+    format!("broker-{broker_id}{UPGRADE_FILE_SUFFIX}")
+}
+
 pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBrokerFile> {
     let first = &layout.cluster.brokers[&layout.first_broker()];
     let source = match inputs.broker_file {
@@ -94,6 +104,16 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
             ));
         }
     }
+    if layout.upgrade == Some(Upgrade::ProgramAndProtocol) {
+        for &broker_id in layout.cluster.brokers.keys() {
+            let title = format!(
+                "Lines that keep the meaning of the file of broker {broker_id} on Apache Kafka {}",
+                upgrade::RELEASE
+            );
+            files.texts.insert(upgrade_file_name(broker_id), text(&title, &layout.upgrade_lines(broker_id)));
+        }
+        files.to_do.extend(upgrade::to_do(layout.cluster));
+    }
     for &broker_id in layout.cluster.brokers.keys().filter(|id| layout.needs_additions(**id)) {
         let title = format!("Lines to append to a copy of the file of broker {broker_id}");
         files.texts.insert(additions_file_name(broker_id), text(&title, &writer.additions(broker_id)));
@@ -107,6 +127,7 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
     }
     files.to_do.extend(jaas_section(&writer));
     files.to_do.extend(super_user(&writer, first));
+    files.to_do.extend(missing_login(layout, inputs));
     files.to_do.append(&mut writer.to_do);
     files.to_do.sort();
     files.to_do.dedup();
@@ -162,6 +183,21 @@ fn jaas_section(writer: &Writer<'_>) -> Option<String> {
     let [section, copy] = writer.layout.listener.jaas_sections();
     (writer.layout.credentials == Credentials::InterBroker && writer.uses_jaas_file())
         .then(|| format!("If your JAAS file has a section `{section}`, copy it to `{copy}`."))
+}
+
+/// Kedge brokers would refuse the voters' addresses with KM705, and by then all of them have restarted.
+fn missing_login(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Option<String> {
+    let first = layout.first_broker();
+    let protocol = inputs.client_file.and_then(|file| file.get("security.protocol")).unwrap_or("PLAINTEXT");
+    let is_refused = matches!(layout.route, Route::Combined | Route::Kedge)
+        && layout.inter_broker[&first].security_protocol.starts_with("SASL")
+        && layout.cluster.brokers[&first].settings.get(AUTHORIZER).is_none()
+        && protocol.trim().eq_ignore_ascii_case("PLAINTEXT");
+    is_refused.then(|| {
+        "Write the plan again with `--command-config`, and with the brokers' own SASL login in that file. Without an authorizer, \
+         Kedge brokers accept the voters' addresses only from that user, or from one in `super.users`."
+            .to_owned()
+    })
 }
 
 /// A voter knows no ACLs until the quorum has a leader. The generated user is added to `super.users` by the plan itself.

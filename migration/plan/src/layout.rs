@@ -11,6 +11,7 @@ use super::{
     controller_listener::{self, Credentials},
     routes::Route,
     steps::Target,
+    upgrade::{self, Upgrade},
 };
 
 /// Stands for the broker ID in [`Paths::broker_file`].
@@ -58,6 +59,8 @@ pub struct Layout<'a> {
     pub cluster: &'a Cluster,
     pub route: Route,
     pub target: Target,
+    /// What the brokers need before the migration.
+    pub upgrade: Option<Upgrade>,
     pub voters: BTreeMap<BrokerId, String>,
     pub inter_broker: BTreeMap<BrokerId, &'a Endpoint>,
     pub listener: ControllerListener,
@@ -111,7 +114,17 @@ impl<'a> Layout<'a> {
         if let Some(text) = of_cluster.chain(addresses).chain(of_listeners).find(|text| !is_plain(text)) {
             return Err(LayoutError::UnsafeText(text.clone()));
         }
-        Ok(Layout { cluster, route, target, voters, inter_broker, listener, credentials, paths })
+        Ok(Layout {
+            cluster,
+            route,
+            target,
+            upgrade: route.upgrade(cluster),
+            voters,
+            inter_broker,
+            listener,
+            credentials,
+            paths,
+        })
     }
 
     /// As in `controller.quorum.voters`.
@@ -130,10 +143,16 @@ impl<'a> Layout<'a> {
             && self.cluster.brokers.get(&node_id).is_some_and(|it| it.apache_release.is_some())
     }
 
+    /// The [lines](upgrade::additions) that a node gets with a new version of Apache Kafka. There are none if it keeps its version.
+    pub(crate) fn upgrade_lines(&self, node_id: BrokerId) -> BTreeMap<String, String> {
+        let broker = self.cluster.brokers.get(&node_id).filter(|_| self.upgrade == Some(Upgrade::ProgramAndProtocol));
+        broker.and_then(|it| Some(upgrade::additions(it.apache_release?, &it.settings))).unwrap_or_default()
+    }
+
     /// The `--release-version` of the controllers, if a broker does not support the default.
     pub fn release_version(&self) -> Option<&'static str> {
         let oldest = self.cluster.brokers.values().filter_map(|broker| broker.apache_release).min()?;
-        (self.route == Route::ApacheBrokers && oldest < Release(3, 9)).then_some("3.7")
+        (self.route == Route::ApacheBrokers && oldest < Release(3, 9) && self.upgrade.is_none()).then_some("3.7")
     }
 
     pub fn host(&self, node_id: BrokerId) -> String {

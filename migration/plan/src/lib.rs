@@ -3,7 +3,8 @@
 //!
 //! Start with [`cluster`], the input, and [`routes`], which compares the routes and recommends one. [`refusals`] finds
 //! settings that Kedge cannot run, [`layout`] places the voters, and `controller_listener` secures them. [`steps`]
-//! lists what has to be done. [`monitoring`] says what changes for dashboards and alerts. [`files`], [`procedure`] and
+//! lists what has to be done, and [`upgrade`] what brokers need that are too old to migrate.
+//! [`monitoring`] says what changes for dashboards and alerts. [`files`], [`procedure`] and
 //! [`runbook`] produce what `--out` writes, and [`screen`] what is printed.
 //!
 //! [`operations`] lists what each step does, and [`commands`] has the command lines, for both the runbook and a run.
@@ -38,4 +39,5 @@ pub mod state;
 pub mod steps;
 #[cfg(test)]
 mod tests;
+pub mod upgrade;
 pub mod world;

@@ -102,16 +102,15 @@ impl<'a> Observation<'a> {
         self.procedure.steps.iter().find(|step| step.name == intent.step)
     }
 
-    /// Whether a run with `--back` that ends with the step `until` gives this node its original setup.
+    /// Whether a run with `--back` that ends with the step `until` gives this node its original setup, or that of a complete upgrade.
     pub fn returns_to_original(&self, id: BrokerId, until: Option<StepName>) -> bool {
         let wanted = &self.procedure.steps[until.and_then(|step| self.procedure.position(step)).unwrap_or(0)..];
         let mut reached = wanted
             .iter()
             .rev()
             .take_while(|step| !step.name.is_irreversible() || self.progress(step) == Progress::NotBegun);
-        self.nodes[&id].setup() > Setup::Original
-            && reached
-                .any(|step| step.nodes.contains(&id) && step.restart.is_some_and(|it| it.back_to == Setup::Original))
+        let is_return = |to: Setup| matches!(to, Setup::Original | Setup::NewProtocol) && to < self.nodes[&id].setup();
+        reached.any(|step| step.nodes.contains(&id) && step.restart.is_some_and(|it| is_return(it.back_to)))
     }
 
     /// How many nodes a step still has to restart, if the steps before it are done first.

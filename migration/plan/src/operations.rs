@@ -47,6 +47,8 @@ pub enum ClusterOperation {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HostOperation {
+    WriteUpgradeFile,
+    WriteProtocolFile,
     WriteMigrationFile,
     WriteKraftFile,
     WriteSelfContainedFile,
@@ -130,6 +132,8 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
 /// What a node needs before a step gives it this setup.
 pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] {
     match (step, setup) {
+        (_, Setup::Upgraded) => &[HostOperation::WriteUpgradeFile],
+        (StepName::RaiseProtocol, Setup::NewProtocol) => &[HostOperation::WriteProtocolFile],
         (StepName::StartControllers, Setup::Migration) => &[HostOperation::WriteMigrationFile, HostOperation::Format],
         (StepName::FirstBroker | StepName::OtherBrokers, Setup::Migration) => &[HostOperation::WriteMigrationFile],
         // A broker's settings end with its container, and may have changed since they were checked.

@@ -12,6 +12,7 @@ use crate::{
     rolling::{Change, Rolling},
     routes::Route,
     steps::{self, FAULT_TOLERANT_VOTERS, Setup, Step, StepName, Target},
+    upgrade,
 };
 
 const FORMAT: u32 = 1;
@@ -47,8 +48,14 @@ pub struct Node {
     pub voter_address: Option<String>,
     /// The major and minor version of Apache Kafka that it ran when the plan was written.
     pub apache_release: Option<(u8, u8)>,
-    /// It runs that version in [`Setup::Migration`], and not Kedge.
+    /// It runs Apache Kafka in [`Setup::Migration`], and not Kedge.
     pub keeps_apache_kafka: bool,
+    /// Before an upgrade to Apache Kafka 3.9: the lines that kept the meaning of its file when the plan was written.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub upgrade_lines: BTreeMap<String, String>,
+    /// Also for that upgrade: the classes that its dynamic configs name.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dynamic_plugins: Vec<String>,
     /// The broker's properties file to which `settings_file` refers.
     pub broker_file: String,
     /// The file of the plan with its new settings.
@@ -77,6 +84,10 @@ impl Node {
             voter_address: layout.voters.get(&id).cloned(),
             apache_release: broker.and_then(|broker| broker.apache_release).map(|Release(major, minor)| (major, minor)),
             keeps_apache_kafka: layout.keeps_apache_kafka(id),
+            upgrade_lines: layout.upgrade_lines(id),
+            dynamic_plugins: (broker.filter(|_| layout.upgrade.is_some()))
+                .map(|broker| upgrade::dynamic_plugins(&broker.settings))
+                .unwrap_or_default(),
             broker_file: layout.broker_file(source_id),
             settings_file: names.into_iter().find(|name| files.texts.contains_key(name)),
             controller_dir: broker.is_none().then(|| layout.controller_dir(id)),
@@ -208,6 +219,8 @@ impl Procedure {
         match (setup, node.apache_release) {
             _ if !node.runs_in(setup) => "nothing".to_owned(),
             (Setup::Original, Some((major, minor))) => format!("Apache Kafka {major}.{minor}"),
+            (Setup::Upgraded, _) => format!("Apache Kafka {} with the old protocol", upgrade::RELEASE),
+            (Setup::NewProtocol, _) => format!("Apache Kafka {}", upgrade::RELEASE),
             (Setup::Migration, _) if node.keeps_apache_kafka => "Apache Kafka in migration mode".to_owned(),
             (Setup::Apache4, _) => "Apache Kafka 4".to_owned(),
             (Setup::SelfContained, _) => self.program(id, self.setup_before_clean_up(id)),

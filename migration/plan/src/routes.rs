@@ -19,6 +19,7 @@ use super::{
     layout::Layout,
     monitoring::{self, Monitoring},
     steps::{self, StepName, Target},
+    upgrade::{self, Upgrade},
 };
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
@@ -46,11 +47,19 @@ impl Route {
         matches!(self, Route::ApacheBrokers | Route::Kedge)
     }
 
+    /// What the brokers need before they can migrate on this route.
+    pub(crate) fn upgrade(self, cluster: &Cluster) -> Option<Upgrade> {
+        Upgrade::needed_by(cluster).filter(|_| self == Route::ApacheBrokers)
+    }
+
     /// Whether a problem that preflight reports before the first step still matters on this route.
     fn is_affected_by(self, code: Code) -> bool {
         match code {
             codes::TOPIC_WITHOUT_ID | codes::BROKER_NOT_ARMED | codes::BROKER_NOT_KEDGE => false,
-            codes::APACHE_BROKER_UNFIT | codes::SETTINGS_UNCOMPARED => self == Route::ApacheBrokers,
+            codes::APACHE_BROKER_UNFIT
+            | codes::SETTINGS_UNCOMPARED
+            | codes::ZOOKEEPER_TOO_OLD
+            | codes::UPGRADE_TOPIC_CONFIGS => self == Route::ApacheBrokers,
             codes::BROKER_ID_INVALID | codes::UNSUPPORTED_SETTINGS => self != Route::Offline,
             codes::TIERED_STORAGE_ON_KEDGE => matches!(self, Route::Combined | Route::Kedge),
             codes::TIERED_TOPICS => matches!(self, Route::ApacheBrokers | Route::Offline),
@@ -72,6 +81,8 @@ pub struct Comparison {
     pub new_machines: usize,
     pub downtime: Downtime,
     pub way_back: &'static str,
+    /// After this step, the brokers' present version of Apache Kafka cannot run again. None if no step has that effect.
+    pub old_version_lost_at: Option<StepName>,
     /// Why this route is not possible now, whereas another one may be.
     pub obstacles: Vec<String>,
 }
@@ -151,7 +162,8 @@ impl Plan {
     }
 
     pub fn for_target(cluster: &Cluster, chosen: Option<Route>, target: Target) -> Plan {
-        let routes: Vec<Comparison> = Route::value_variants().iter().map(|route| compare(cluster, *route)).collect();
+        let routes: Vec<Comparison> =
+            Route::value_variants().iter().map(|route| compare(cluster, *route, target)).collect();
         let is_possible = |route: Route| routes.iter().any(|it| it.route == route && it.obstacles.is_empty());
         let (recommended, reason) = recommend(cluster, is_possible);
         let route = chosen.unwrap_or(recommended);
@@ -209,6 +221,14 @@ impl Plan {
 fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
     let mut problems = cluster.problems.clone();
     problems.retain(|problem| route.is_affected_by(problem.code));
+    let upgrade = route.upgrade(cluster);
+    problems.retain(|problem| problem.code != codes::APACHE_BROKER_UNFIT || upgrade.is_none());
+    if upgrade == Some(Upgrade::ProgramAndProtocol) {
+        problems.extend(upgrade::zookeeper_problems(&cluster.zookeeper_versions));
+        problems.sort_by_key(|problem| problem.code);
+    } else {
+        problems.retain(|problem| problem.code != codes::UPGRADE_TOPIC_CONFIGS);
+    }
     if route != Route::ApacheBrokers {
         // Only Apache Kafka brokers need the controller to use this listener. Kedge brokers run and migrate with the key.
         let harmless: Vec<String> =
@@ -260,18 +280,30 @@ fn recommend(cluster: &Cluster, is_possible: impl Fn(Route) -> bool) -> (Route, 
     let size = cluster.brokers.len() + cluster.down_brokers.len();
     if is_apache && size == 1 {
         (Route::Offline, "A single broker is unavailable during any restart, and this route needs only one.")
-    } else if is_possible(Route::ApacheBrokers) {
+    } else if is_possible(Route::ApacheBrokers) && Upgrade::needed_by(cluster).is_none() {
         (Route::ApacheBrokers, "It can be rolled back, and your records never leave Apache Kafka.")
     } else if size <= SMALL_CLUSTER && is_possible(Route::Combined) {
         (Route::Combined, "It can be rolled back, and a cluster of this size needs no separate controllers.")
     } else if is_possible(Route::Kedge) {
         (Route::Kedge, "It can be rolled back, and a cluster of this size should have separate controllers.")
+    } else if is_possible(Route::ApacheBrokers) {
+        (Route::ApacheBrokers, "Kedge cannot replace these brokers, and this route needs no downtime.")
     } else {
         (Route::Offline, "The live routes are not possible until their obstacles are removed.")
     }
 }
 
-fn compare(cluster: &Cluster, route: Route) -> Comparison {
+fn old_version_lost_at(cluster: &Cluster, route: Route, target: Target) -> Option<StepName> {
+    let oldest = cluster.brokers.values().filter_map(|broker| broker.apache_release).min()?;
+    match route.upgrade(cluster) {
+        _ if route == Route::Offline => Some(StepName::StartKraft),
+        Some(Upgrade::ProgramAndProtocol) => Some(StepName::RaiseProtocol),
+        _ if oldest < OLDEST_RELEASE => Some(StepName::Finalize),
+        _ => (target == Target::Apache4).then_some(StepName::UpgradeFeatures),
+    }
+}
+
+fn compare(cluster: &Cluster, route: Route, target: Target) -> Comparison {
     let apache = cluster.brokers.values().filter(|broker| broker.apache_release.is_some()).count();
     let (listener, credentials) = controller_listener::choose(cluster, route);
     let restarted = cluster
@@ -284,10 +316,21 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
         .count();
     let (summary, restarts, way_back) = match route {
         Route::ApacheBrokers => (
-            "Keep the Apache Kafka brokers. Kedge runs only the controllers. The second restart of each broker can go \
-             to Apache Kafka 4.",
-            restarted + apache,
-            "kedge migrate rollback. A broker that has restarted twice must restart again first. After you finalize, \
+            match route.upgrade(cluster) {
+                None => {
+                    "Keep the Apache Kafka brokers. Kedge runs only the controllers. The second restart of each \
+                     broker can go to Apache Kafka 4."
+                }
+                Some(Upgrade::Protocol) => {
+                    "Keep the Apache Kafka brokers, and first raise their inter.broker.protocol.version. Kedge runs \
+                     only the controllers."
+                }
+                Some(Upgrade::ProgramAndProtocol) => {
+                    "Keep Apache Kafka on the brokers, and first upgrade it to 3.9. Kedge runs only the controllers."
+                }
+            },
+            restarted + apache * (1 + route.upgrade(cluster).map_or(0, Upgrade::restarts)),
+            "kedge migrate rollback. A broker in KRaft mode must restart again first. After you finalize, \
              kedge migrate undo comes first.",
         ),
         Route::Combined | Route::Kedge => (
@@ -327,20 +370,19 @@ fn compare(cluster: &Cluster, route: Route) -> Comparison {
         new_machines,
         downtime: Downtime { partitions, replaces_only_voter: false },
         way_back,
+        old_version_lost_at: old_version_lost_at(cluster, route, target),
         obstacles: obstacles(cluster, route),
     }
 }
 
 fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
     if route == Route::ApacheBrokers {
-        match cluster.brokers.values().filter_map(|broker| broker.apache_release).min() {
-            None => return vec!["no broker runs Apache Kafka".to_owned()],
-            Some(oldest) if oldest < OLDEST_RELEASE => {
-                return vec![format!(
-                    "a broker runs Apache Kafka {oldest}; upgrade to 3.7, 3.8 or 3.9 first (docs/apache-brokers.md)"
-                )];
-            }
-            Some(_) => {}
+        if cluster.brokers.values().all(|broker| broker.apache_release.is_none()) {
+            return vec!["no broker runs Apache Kafka".to_owned()];
+        }
+        if let Some(obstacles) = route.upgrade(cluster).map(|_| upgrade::obstacles(cluster)).filter(|it| !it.is_empty())
+        {
+            return obstacles;
         }
         let has_kedge_broker = cluster.brokers.values().any(|broker| broker.apache_release.is_none());
         if has_kedge_broker && cluster.problems.iter().any(|problem| problem.code == codes::TIERED_STORAGE_ON_KEDGE) {

@@ -110,6 +110,8 @@ fn phase(step: StepName, direction: Direction) -> &'static str {
         S::Rehearse | S::StartControllers | S::FirstBroker | S::OtherBrokers | S::Prepare | S::CheckBrokers => {
             ("prepare", "restore")
         }
+        S::FirstUpgrade | S::OtherUpgrades => ("upgrade-brokers", "downgrade"),
+        S::RaiseProtocol => ("raise-protocol", ""),
         S::Migrate | S::StopBrokers | S::Export | S::Adopt => ("migrate", "back"),
         S::KraftBrokers => ("kraft", "leave-kraft"),
         S::Finalize | S::StartKraft => ("finish", ""),
@@ -165,6 +167,8 @@ impl Runbook<'_> {
         let layout = self.layout;
         match (setup, self.procedure.nodes[&id].is_broker()) {
             (Setup::Original | Setup::Stopped, _) => Value::Text(layout.broker_file(id)),
+            (Setup::Upgraded, _) => Value::Text(layout.sibling_file(id, "upgrade")),
+            (Setup::NewProtocol, _) => Value::Text(layout.sibling_file(id, "protocol")),
             (Setup::Migration, true) => Value::Text(layout.migration_file(id)),
             (_, true) => Value::Text(layout.sibling_file(id, "kraft")),
             // The offline route derives a controller's file from that of the first broker.

@@ -84,5 +84,9 @@ fn route(plan: &Plan, it: &Comparison) -> String {
     if let Some(restarts) = it.handover_restarts().filter(|_| plan.target == Target::Apache4) {
         text.push_str(&view::wrapped("  handover  ", &format!("another {restarts} to end on Apache Kafka 4")));
     }
-    text + &view::wrapped("  downtime  ", &it.downtime.to_string()) + &view::wrapped("  way back  ", it.way_back)
+    let lost = it
+        .old_version_lost_at
+        .map(|step| format!(" Your version of Apache Kafka cannot run again after the step {step}."));
+    let way_back = it.way_back.to_owned() + &lost.unwrap_or_default();
+    text + &view::wrapped("  downtime  ", &it.downtime.to_string()) + &view::wrapped("  way back  ", &way_back)
 }

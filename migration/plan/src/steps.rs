@@ -8,7 +8,7 @@ use clap::ValueEnum;
 use kedge_metadata_state::BrokerId;
 use serde::{Deserialize, Serialize};
 
-use crate::{layout::Layout, routes::Route, state::Direction};
+use crate::{layout::Layout, routes::Route, state::Direction, upgrade::Upgrade};
 
 /// With fewer voters, the quorum has no majority while one of them restarts.
 pub const FAULT_TOLERANT_VOTERS: usize = 3;
@@ -35,7 +35,11 @@ pub enum Setup {
     Original,
     /// The node does not start, not even after a reboot.
     Stopped,
-    /// Kedge, or the broker's own version of Apache Kafka, with the settings for the migration.
+    /// Apache Kafka 3.9, with the broker's former protocol version.
+    Upgraded,
+    /// Apache Kafka 3.9, with its own protocol version.
+    NewProtocol,
+    /// Kedge, or the broker's version of Apache Kafka, with the settings for the migration.
     Migration,
     /// Kedge with the file for KRaft mode.
     KedgeKraft,
@@ -68,6 +72,9 @@ pub enum Phase {
 #[serde(rename_all = "kebab-case")]
 pub enum StepName {
     Rehearse,
+    FirstUpgrade,
+    OtherUpgrades,
+    RaiseProtocol,
     StartControllers,
     FirstBroker,
     OtherBrokers,
@@ -154,6 +161,9 @@ impl StepName {
     pub fn title(self) -> &'static str {
         match self {
             StepName::Rehearse => "Rehearse",
+            StepName::FirstUpgrade => "Upgrade the first broker to Apache Kafka 3.9",
+            StepName::OtherUpgrades => "Upgrade the other brokers",
+            StepName::RaiseProtocol => "Raise the protocol version",
             StepName::StartControllers => "Start the controllers",
             StepName::FirstBroker => "Restart the first broker",
             StepName::OtherBrokers => "Restart the other brokers",
@@ -211,7 +221,8 @@ impl StepName {
 
     pub fn approval(self) -> Option<Approval> {
         let reason = match self {
-            StepName::OtherBrokers => "Watch the first broker until you trust it.",
+            StepName::OtherUpgrades | StepName::OtherBrokers => "Watch the first broker until you trust it.",
+            StepName::RaiseProtocol => "Afterwards, you cannot return to an Apache Kafka version older than 3.9.",
             StepName::OtherNodes => "Watch the first node until you trust it.",
             StepName::PassiveVoters => "Watch the first Kedge voter until you trust it. Next, Kedge takes the quorum.",
             StepName::KraftBrokers => {
@@ -236,7 +247,10 @@ impl StepName {
     /// Whether `kedge migrate run --back` ends at this step.
     pub fn is_irreversible(self) -> bool {
         use StepName as S;
-        matches!(self, S::Finalize | S::UpgradeFeatures | S::StartKraft | S::CleanUp | S::RemoveLeftovers)
+        matches!(
+            self,
+            S::RaiseProtocol | S::Finalize | S::UpgradeFeatures | S::StartKraft | S::CleanUp | S::RemoveLeftovers
+        )
     }
 }
 
@@ -262,11 +276,12 @@ impl Steps {
         let controllers = layout.separate_controllers();
         let setups = (Setup::Original, Setup::Migration);
         self.add(StepName::Rehearse, &[]);
+        let of_brokers = (self.upgrade(&restarted, layout.upgrade), Setup::Migration);
         if layout.route == Route::ApacheBrokers {
             self.restart(StepName::StartControllers, &controllers, setups, Pace::Together);
         }
-        self.restart(StepName::FirstBroker, &restarted, setups, Pace::One);
-        self.restart(StepName::OtherBrokers, &restarted, setups, Pace::Remaining);
+        self.restart(StepName::FirstBroker, &restarted, of_brokers, Pace::One);
+        self.restart(StepName::OtherBrokers, &restarted, of_brokers, Pace::Remaining);
         match layout.route {
             Route::Kedge => self.restart(StepName::StartControllers, &controllers, setups, Pace::Together),
             Route::Combined => self.add(StepName::Prepare, &[]),
@@ -279,6 +294,22 @@ impl Steps {
         if layout.target == Target::Apache4 {
             self.handover(layout);
         }
+    }
+
+    /// Returns the setup that the brokers have afterwards.
+    fn upgrade(&mut self, brokers: &[BrokerId], upgrade: Option<Upgrade>) -> Setup {
+        let before_protocol = match upgrade {
+            None => return Setup::Original,
+            Some(Upgrade::Protocol) => Setup::Original,
+            Some(Upgrade::ProgramAndProtocol) => {
+                let setups = (Setup::Original, Setup::Upgraded);
+                self.restart(StepName::FirstUpgrade, brokers, setups, Pace::One);
+                self.restart(StepName::OtherUpgrades, brokers, setups, Pace::Remaining);
+                Setup::Upgraded
+            }
+        };
+        self.restart(StepName::RaiseProtocol, brokers, (before_protocol, Setup::NewProtocol), Pace::Rolling);
+        Setup::NewProtocol
     }
 
     fn handover(&mut self, layout: &Layout<'_>) {

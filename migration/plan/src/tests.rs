@@ -1,6 +1,7 @@
 //! Tests the plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
 
 mod monitoring;
+mod upgrade;
 
 use kedge_config::{
     KafkaConfig, Properties,
@@ -182,6 +183,18 @@ fn the_stop_script_is_not_used_on_a_host_with_several_nodes() {
         runbook.contains("stop=1\n\"$KAFKA_HOME/bin/kafka-server-stop.sh") && runbook.contains("${BROKER_2_PID:?"),
         "{runbook}"
     );
+}
+
+#[test]
+fn a_plan_without_a_login_says_that_sasl_brokers_will_need_one() {
+    let mut cluster = cluster_of(1, Some(Release(2, 8)), ("NODES", "SASL_SSL"));
+    let asks = |cluster: &Cluster| {
+        let files = files_of(&layout(cluster, Route::Combined, "").unwrap(), Some(SECURED)).unwrap();
+        files.to_do.concat().contains("--command-config")
+    };
+    assert!(asks(&cluster));
+    set_everywhere(&mut cluster, "authorizer.class.name", "kafka.security.authorizer.AclAuthorizer");
+    assert!(!asks(&cluster));
 }
 
 #[test]

@@ -2,7 +2,8 @@
 //!
 //! `hosts` opens the hosts, `cluster` asks the nodes, `commands` completes the plan's command lines, and `canary` writes test records.
 //! `evidence` precedes an approval, `outage` a failure, and `ending` has the last step. `rolling` chooses a rolling
-//! operation, with the [`topology`] of the cluster. `retention` keeps a restart from deleting records.
+//! operation, with the [`topology`] of the cluster. `retention` keeps a restart from deleting records, and `upgrade`
+//! has the checks before an upgrade of Apache Kafka.
 
 mod canary;
 mod cluster;
@@ -14,6 +15,7 @@ mod outage;
 mod retention;
 mod rolling;
 pub mod topology;
+mod upgrade;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -188,6 +190,9 @@ impl<'a> Driver<'a> {
         let hosts = self.hosts.assignments().iter().map(|(id, it)| (*id, it.host.name.as_str())).collect();
         self.operator.show_steps(&observed, &coming, &hosts);
         self.check_hosts(&observed)?;
+        if !self.is_going_back() {
+            self.check_before_upgrade(&observed)?;
+        }
         if self.procedure.is_move() && self.procedure.target == Target::Kedge {
             self.check_move_to_kedge(&observed)?;
         }
@@ -249,7 +254,7 @@ impl<'a> Driver<'a> {
             self.operator.show_service(id, &self.name_and_host(id), &output.service);
             match output.retention.map_or(Ok(()), |next| self.check_running_retention(id, &observed.nodes[&id], &next))
             {
-                // The broker may need a node that an interrupted run has stopped. A rolling operation asks again before its stop.
+                // The broker may need a node that an interrupted run has stopped. It is asked again before its stop.
                 Err(Failure::NotYet(reason)) => self.warn(&self.procedure.node_name(id), reason),
                 result => result?,
             }
@@ -371,7 +376,17 @@ impl<'a> Driver<'a> {
         let (commands, offline) = (commands::current(self.settings, self.procedure), commands::offline_node(node));
         let file = |name| Value::Text(node.file(name));
         match operation {
-            HostOperation::WriteMigrationFile => self.task(id, Task::WriteMigrationFile).map(drop),
+            HostOperation::WriteUpgradeFile => {
+                let status = self.inspect(&[id])?[&id];
+                self.check_upgrade_settings(id, &status)?;
+                self.prepare_restart(id, Task::WriteUpgradeFile)
+            }
+            HostOperation::WriteProtocolFile => self.prepare_restart(id, Task::WriteProtocolFile),
+            // Other brokers have stopped by now.
+            HostOperation::WriteMigrationFile if self.procedure.is_offline() => {
+                self.task(id, Task::WriteMigrationFile).map(drop)
+            }
+            HostOperation::WriteMigrationFile => self.prepare_restart(id, Task::WriteMigrationFile),
             HostOperation::WriteKraftFile => {
                 let facts = self.facts_for_apache_4()?;
                 self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)

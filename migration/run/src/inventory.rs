@@ -10,7 +10,7 @@ use kedge_metadata_state::BrokerId;
 use kedge_plan::{
     procedure::Procedure,
     routes::Route,
-    steps::{Setup, Target},
+    steps::{Setup, StepName, Target},
 };
 use kedge_report::view::quoted;
 use serde::{Deserialize, Serialize};
@@ -26,7 +26,7 @@ pub const BOOTSTRAP_CONTROLLERS: &str = "bootstrap.controllers";
 
 pub const CLUSTER_ID: &str = "cluster.id";
 
-const KEYS: [Key; 20] = [
+const KEYS: [Key; 21] = [
     (CLUSTER_ID, "", "The ID of the cluster."),
     (BOOTSTRAP_SERVERS, "", "The brokers through which kedge rolling finds the cluster."),
     (BOOTSTRAP_CONTROLLERS, "", "The controllers, if the brokers do not list them."),
@@ -41,6 +41,7 @@ const KEYS: [Key; 20] = [
     ("kafka4.image", "", "With container: an image of Apache Kafka 4."),
     ("kafka4.image.home", "/opt/kafka", "With container: the installation in that image. Confluent's have /usr."),
     ("kafka.home", "/opt/kafka", "The Apache Kafka installation that the brokers run now."),
+    ("kafka3.home", "/opt/kafka-3.9", "Apache Kafka 3.9, which you unpack on the brokers' hosts, with your plugins."),
     ("kafka4.home", "/opt/kafka-4", "Apache Kafka 4, which you unpack on the hosts."),
     ("kafka4.java.home", "", "JAVA_HOME for Apache Kafka 4, if the service's Java is older than 17."),
     ("directory", "/var/lib/kedge-run", "Where each host keeps the new files. The nodes keep running from there."),
@@ -85,6 +86,7 @@ pub struct Host {
     pub command: Vec<String>,
     pub service: Service,
     pub kedge: PathBuf,
+    /// The Apache Kafka that a broker runs in migration mode.
     pub kafka_home: PathBuf,
     pub kafka_4_home: PathBuf,
     pub kafka_4_java_home: Option<String>,
@@ -111,6 +113,11 @@ pub enum InventoryError {
     NotForDocker,
     #[error("it names no node; add a line node.ID.host=HOST for each")]
     NoNodes,
+}
+
+/// The key of the Apache Kafka installation that the brokers run in migration mode.
+fn home_key(procedure: &Procedure) -> &'static str {
+    if procedure.position(StepName::FirstUpgrade).is_some() { "kafka3.home" } else { "kafka.home" }
 }
 
 /// The nodes that have a key of their own.
@@ -146,7 +153,11 @@ pub fn template(procedure: &Procedure) -> String {
         let line = match key {
             CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if !is_rolling => continue,
             CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS => bootstrap_line(key, procedure),
-            "kafka.home" if procedure.route != Some(Route::ApacheBrokers) => continue,
+            "kafka.home" | "kafka3.home"
+                if procedure.route != Some(Route::ApacheBrokers) || key != home_key(procedure) =>
+            {
+                continue;
+            }
             _ if key.starts_with("controller.") && !has_controllers => continue,
             "controller.kafka.opts" => property_line(key, &procedure.paths.login_options.join(" ")),
             "host" => String::new(),
@@ -295,7 +306,7 @@ impl NodeKeys<'_> {
             command: self.command()?,
             service,
             kedge: if has_images { KEDGE_IN_IMAGE.into() } else { self.path("kedge")?.into() },
-            kafka_home: self.path("kafka.home")?.into(),
+            kafka_home: self.path(home_key(procedure))?.into(),
             kafka_4_home: self.path(if has_images { "kafka4.image.home" } else { "kafka4.home" })?.into(),
             kafka_4_java_home: self.optional_path("kafka4.java.home")?.filter(|_| !has_images),
             directory: self.path("directory")?.into(),

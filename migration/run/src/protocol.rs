@@ -10,7 +10,8 @@ use std::{
 
 use kedge_admin::retention::Retention;
 use kedge_files::names::run::{
-    APACHE_4_SCRIPT, FILES_DIR, KEDGE_SCRIPT, MIGRATION_SCRIPT, SELF_CONTAINED_SCRIPT, STOPPED_SCRIPT,
+    APACHE_4_SCRIPT, FILES_DIR, KEDGE_SCRIPT, MIGRATION_SCRIPT, PROTOCOL_SCRIPT, SELF_CONTAINED_SCRIPT, STOPPED_SCRIPT,
+    UPGRADE_SCRIPT,
 };
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
@@ -54,6 +55,8 @@ pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
     Some(match setup {
         Setup::Original | Setup::Other => return None,
         Setup::Stopped => STOPPED_SCRIPT,
+        Setup::Upgraded => UPGRADE_SCRIPT,
+        Setup::NewProtocol => PROTOCOL_SCRIPT,
         Setup::Migration => MIGRATION_SCRIPT,
         Setup::KedgeKraft => KEDGE_SCRIPT,
         Setup::Apache4 => APACHE_4_SCRIPT,
@@ -80,7 +83,9 @@ pub struct Assignment {
     pub setups: BTreeSet<Setup>,
     /// The plan's settings for the node, or the new values of a rolling operation.
     pub settings: BTreeMap<String, String>,
-    /// The path at which they expect the generated password, and the content of that file.
+    /// Those for its upgrade to Apache Kafka 3.9.
+    pub upgrade_settings: BTreeMap<String, String>,
+    /// The path at which the settings expect the generated password, and the content of that file.
     pub secret_file: Option<(String, String)>,
 }
 
@@ -226,6 +231,8 @@ pub struct OutputFile {
 pub enum Task {
     /// Changes nothing.
     Check(Check),
+    WriteUpgradeFile,
+    WriteProtocolFile,
     WriteMigrationFile,
     WriteKraftFile(Box<ClusterFacts>),
     WriteSelfContainedFile {

@@ -4,8 +4,10 @@ pub(crate) mod apache;
 pub(crate) mod check;
 mod rolling;
 pub(crate) mod self_contained;
+mod upgrade;
 
 use std::{
+    collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -13,8 +15,8 @@ use std::{
 };
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use kedge_admin::kraft_properties;
-use kedge_client::tool::{ToolError, in_file};
+use kedge_admin::{kraft_properties, retention::Retention};
+use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::kraft::property_line;
 use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE, SECRET_FILE};
 use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
@@ -44,7 +46,12 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         Task::WriteSelfContainedFile { cluster, keeps_kedge_keys } => {
             self_contained::write(job, cluster.as_deref(), *keeps_kedge_keys)?;
         }
-        Task::WriteMigrationFile => drop(write_migration_file(job, &dir)?),
+        Task::WriteUpgradeFile => output.retention = retention_of(&upgrade::file_of(job, Setup::Upgraded, &dir)?)?,
+        Task::WriteProtocolFile => output.retention = retention_of(&upgrade::file_of(job, Setup::NewProtocol, &dir)?)?,
+        Task::WriteMigrationFile => {
+            let based = upgrade::based_on(job, Setup::NewProtocol, &dir)?;
+            output.retention = retention_of(&write_migration_file(&based, &dir)?)?;
+        }
         Task::WriteKraftFile(cluster) => {
             let text = convert_for_apache_4(&dir.join(MIGRATION_FILE), cluster, output)?;
             replace(&dir.join(KRAFT_FILE), text.as_bytes())?;
@@ -73,6 +80,10 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
     Ok(())
 }
 
+fn retention_of(file: &Path) -> Result<Option<Retention>, ToolError> {
+    Ok(Some(Retention::of_file(&read_properties(file)?)))
+}
+
 fn kedge(job: &Job, words: &[String]) -> Result<child::Output, ToolError> {
     child::run(Command::new(&job.assignment.host.kedge).args(words), Vec::new(), Duration::MAX).map_err(ToolError::new)
 }
@@ -99,25 +110,37 @@ fn write_migration_file(job: &Job, dir: &Path) -> Result<PathBuf, ToolError> {
     let planned = format!("${{{BROKER_PROVIDER}:{}:", assignment.node.broker_file);
     let mut replacements: Vec<(String, String)> =
         launch.overrides.iter().map(|(key, value)| (format!("{planned}{key}}}"), value.clone())).collect();
-    let mut content = Vec::new();
     if let Some(original) = &launch.properties_file {
         replacements.push((planned, format!("${{{BROKER_PROVIDER}:{}:", original.display())));
-        content = fs::read(original).map_err(in_file(original))?;
-        // Two line breaks end the last line, even if it has no line break or ends with a backslash.
-        content.extend(b"\n\n");
     }
     if let Some((planned, text)) = &assignment.secret_file {
         let path = dir.join(SECRET_FILE);
         replace(&path, text.as_bytes())?;
         replacements.push((planned.clone(), path.display().to_string()));
     }
+    let path = dir.join(MIGRATION_FILE);
+    write_extended(job, &assignment.settings, &replacements, &path).map(|()| path)
+}
+
+/// Writes the job's original file to `path`, followed by its overrides and these settings, with texts in their values replaced.
+fn write_extended(
+    job: &Job,
+    settings: &BTreeMap<String, String>,
+    replacements: &[(String, String)],
+    path: &Path,
+) -> Result<(), ToolError> {
+    let mut content = Vec::new();
+    if let Some(original) = &job.launch.properties_file {
+        content = fs::read(original).map_err(in_file(original))?;
+        // Two line breaks end the last line, even if it has no line break or ends with a backslash.
+        content.extend(b"\n\n");
+    }
     content.extend(b"# Added by kedge migrate run.\n");
-    for (key, value) in launch.overrides.iter().chain(&assignment.settings) {
+    for (key, value) in job.launch.overrides.iter().chain(settings) {
         let value = replacements.iter().fold(value.clone(), |value, (from, to)| value.replace(from, to));
         content.extend(property_line(key, value.trim()).bytes());
     }
-    let path = dir.join(MIGRATION_FILE);
-    replace(&path, &content).map(|()| path)
+    replace(path, &content)
 }
 
 fn convert_for_apache_4(from: &Path, cluster: &ClusterFacts, output: &mut TaskOutput) -> Result<String, ToolError> {

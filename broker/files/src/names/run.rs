@@ -9,6 +9,7 @@ names! { IN_PLAN:
     CONTROLLER_FILE_PREFIX = "controller-" in "{}ID.properties",
         "The properties file of a separate controller. The runbook converts it to `controller-ID-kraft.properties`.";
     ADDITIONS_FILE_SUFFIX = "-additions.properties" in "broker-ID{}", "The settings to add to a broker's properties file.";
+    UPGRADE_FILE_SUFFIX = "-upgrade.properties" in "broker-ID{}", "The same for its [upgrade to Apache Kafka 3.9](apache-brokers.md#older-brokers).";
     CLIENT_FILE = "controller-client.properties" in "{}", "The file for `--controller-config`.";
     SECRET_FILE = "controller-secret.properties" in "{}", "The credentials that the plan has generated for the controller listener. A run copies the file to `files/` on the hosts.";
     RUN_LOG_FILE = "run.log" in "{}", "The output of every run.";
@@ -23,6 +24,8 @@ names! { IN_PLAN:
 names! { ON_HOST:
     MIGRATION_SCRIPT = "start-migration.sh" in "{}",
         "The command that the service starts during the migration, with the environment of the original process.";
+    UPGRADE_SCRIPT = "start-upgrade.sh" in "{}", "The same after an upgrade to Apache Kafka 3.9, with the old protocol version.";
+    PROTOCOL_SCRIPT = "start-protocol.sh" in "{}", "The same with the protocol version 3.9.";
     KEDGE_SCRIPT = "start-kedge.sh" in "{}", "The same for Kedge in KRaft mode.";
     APACHE_4_SCRIPT = "start-apache-4.sh" in "{}", "The same for Apache Kafka 4.";
     STOPPED_SCRIPT = "start-nothing.sh" in "{}", "The same for a node that has to stay stopped.";
@@ -45,8 +48,11 @@ names! { ON_HOST:
         "On Kubernetes: the scripts with which a pod applies the latest rolling operation before it starts, or takes it back.";
     LAST_SWITCH_FILE = "last-switch" in "switches/{}", "The name of the script that has run last.";
     FILES_DIR = "files" in "{}/", "The directory in which the service's user may write.";
+    UPGRADE_FILE = "upgrade.properties" in "files/{}",
+        "A copy of the original properties file, with the overrides and the settings for the upgrade to Apache Kafka 3.9.";
+    PROTOCOL_FILE = "protocol.properties" in "files/{}", "A copy of that file, with the protocol version 3.9.";
     MIGRATION_FILE = "migration.properties" in "files/{}",
-        "A copy of the original properties file, with the overrides and the plan's settings.";
+        "A copy of the original properties file and the overrides, or of `protocol.properties`, with the plan's settings.";
     KRAFT_FILE = "kraft.properties" in "files/{}", "Its conversion for KRaft mode.";
     SELF_CONTAINED_FILE = "server.properties" in "files/{}", "The node's last properties file, from the clean-up.";
     APACHE_4_FILE = "apache-4.properties" in "files/{}", "The node's properties file after `kedge rolling move --to apache-4`.";

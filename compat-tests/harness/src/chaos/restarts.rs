@@ -71,7 +71,13 @@ impl Run<'_> {
             Planned::Migration => Ok(Setup { config, ..server.setup }),
             Planned::KedgeKraft => self.convert_file(id, "migrate config", &file, Program::Kedge),
             Planned::Apache4 => self.convert_file(id, "migrate config", &file, APACHE_4),
-            Planned::Original | Planned::Stopped | Planned::SelfContained | Planned::Changed | Planned::Other => {
+            Planned::Upgraded
+            | Planned::NewProtocol
+            | Planned::Original
+            | Planned::Stopped
+            | Planned::SelfContained
+            | Planned::Changed
+            | Planned::Other => {
                 unreachable!("no rolling restart of a schedule ends there")
             }
         }

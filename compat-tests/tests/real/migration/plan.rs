@@ -147,6 +147,9 @@ impl Stage {
                 )
             }
             "apache" => Process::Apache(apache(config.unwrap().with_zookeeper_file(file))),
+            "apache-3" => {
+                Process::Apache(apache(config.unwrap().with_version(ClassPath::Kafka3_9_2).with_zookeeper_file(file)))
+            }
             _ => {
                 let controller = || KafkaConfig::kraft_controllers(&self.site, &[id]).unwrap().remove(0);
                 Process::Apache(apache(

@@ -2,15 +2,16 @@
 
 use kedge_files::names::run::{BUNDLE_FILE, SECRET_FILE};
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE, oldest_peer_version::Release};
-use kedge_report::view::quoted;
+use kedge_migration::apache_brokers::PROTOCOL;
 
 use super::{Runbook, plan_file, restart::Program};
 use crate::{
     commands::{OfflineNode, Value},
-    files::additions_file_name,
+    files::{additions_file_name, upgrade_file_name},
     operations::{ClusterOperation, HostOperation, Operation},
     routes::Route,
     steps::{Setup, StepName},
+    upgrade::{self, Upgrade},
 };
 
 const FEATURES_TOOL: &str = "\"$KAFKA_4_HOME/bin/kafka-features.sh\"";
@@ -78,6 +79,15 @@ impl Runbook<'_> {
         let offline = OfflineNode { file: migration_file.clone(), controller };
         let bundle = plan_file(BUNDLE_FILE);
         match operation {
+            H::WriteUpgradeFile => {
+                let lines = format!("cat \"$PLAN/{}\"", upgrade_file_name(id));
+                self.append(id, (Setup::Original, Setup::Upgraded), &lines);
+            }
+            H::WriteProtocolFile => {
+                let is_upgraded = self.layout.upgrade == Some(Upgrade::ProgramAndProtocol);
+                let from = if is_upgraded { Setup::Upgraded } else { Setup::Original };
+                self.append(id, (from, Setup::NewProtocol), &format!("echo {PROTOCOL}={}", upgrade::RELEASE));
+            }
             H::WriteMigrationFile => self.write_migration_file(id),
             H::WriteKraftFile if step == StepName::ConvertFiles => {
                 self.kedge("exit=0,2", self.commands.convert_file_for_handover(&migration_file, &kraft_file));
@@ -140,16 +150,20 @@ impl Runbook<'_> {
         }
     }
 
-    /// The original stays as it is, because the old broker may reject the additions.
     fn append_additions(&mut self, broker_id: BrokerId) {
-        let layout = self.layout;
         if self.files.secret.is_some() {
             self.run("", &format!("# Checks that the password can be read.\ncat \"$PLAN/{SECRET_FILE}\" > /dev/null"));
         }
-        let original = quoted(&layout.broker_file(broker_id));
-        // The two line breaks end the original's last line, even if it has no line break or ends with a backslash.
-        let parts = format!("cat {original} && printf '\\n\\n' && cat \"$PLAN/{}\"", additions_file_name(broker_id));
-        self.run("", &format!("(umask 077 && {{ {parts}; }} \\\n    > {})", quoted(&layout.migration_file(broker_id))));
+        let lines = format!("cat \"$PLAN/{}\"", additions_file_name(broker_id));
+        let from = if self.layout.upgrade.is_some() { Setup::NewProtocol } else { Setup::Original };
+        self.append(broker_id, (from, Setup::Migration), &lines);
+    }
+
+    /// Writes the file of one setup as a copy of another's, with the output of a command. The broker may reject that in its present file.
+    fn append(&mut self, broker_id: BrokerId, (from, to): (Setup, Setup), command: &str) {
+        // The two line breaks end the last line, even if it has no line break or ends with a backslash.
+        let parts = format!("cat {} && printf '\\n\\n' && {command}", self.file(broker_id, from));
+        self.run("", &format!("(umask 077 && {{ {parts}; }} \\\n    > {})", self.file(broker_id, to)));
     }
 
     fn remove_leftovers(&mut self) {
@@ -158,7 +172,9 @@ impl Runbook<'_> {
         let layout = self.layout;
         let may_be_recorded = |id: &BrokerId| {
             let release = layout.cluster.brokers[id].apache_release;
-            release.is_none_or(|release| release < Release::CURRENT && layout.route != Route::Offline)
+            release.is_none_or(|release| {
+                release < Release::CURRENT && matches!(layout.route, Route::Combined | Route::Kedge)
+            })
         };
         for (index, id) in layout.cluster.brokers.keys().copied().filter(may_be_recorded).enumerate() {
             if index == 0 {

@@ -4,7 +4,7 @@ use kedge_files::names::run::{CLIENT_FILE, SECRET_FILE};
 use kedge_report::view::quoted;
 
 use super::Runbook;
-use crate::{controller_listener::Credentials, routes::Plan};
+use crate::{controller_listener::Credentials, routes::Plan, upgrade::Upgrade};
 
 /// The commands' `--bootstrap-server` has at most this many brokers.
 const BOOTSTRAP_SERVERS: usize = 3;
@@ -60,7 +60,7 @@ impl Runbook<'_> {
             );
         }
         self.repeat_warnings(plan);
-        self.say("Set these variables in every shell, and correct the first three for your hosts, as far as the steps use them:");
+        self.say("Set these variables in every shell, and correct the installations for your hosts, as far as the steps use them:");
         let brokers: Vec<&str> =
             layout.cluster.brokers.values().take(BOOTSTRAP_SERVERS).map(|it| it.address.as_str()).collect();
         let controllers: Vec<&str> = layout.voters.values().map(String::as_str).collect();
@@ -74,7 +74,10 @@ impl Runbook<'_> {
             ("BROKERS", brokers.join(",")),
             ("CONTROLLERS", controllers.join(",")),
         ];
-        let lines = variables.map(|(name, value)| format!("{name}={}", quoted(&value)));
+        let mut lines = variables.map(|(name, value)| format!("{name}={}", quoted(&value))).to_vec();
+        if layout.upgrade == Some(Upgrade::ProgramAndProtocol) {
+            lines.insert(1, "KAFKA_3_HOME=/opt/kafka-3.9".to_owned());
+        }
         self.block("shell", &lines.join("\n"));
         self.export_jvm_options();
     }

@@ -7,7 +7,7 @@ use crate::{
     files::{BROKER_PROVIDER, SECRET_PROVIDER},
     routes::Route,
     state::Direction,
-    steps::{FAULT_TOLERANT_VOTERS, Step, StepName},
+    steps::{FAULT_TOLERANT_VOTERS, Setup, Step, StepName},
 };
 
 const HOW_TO_RESTART: &str = "Restart one node at a time. After the stop, wait until the process has exited. After a broker's \
@@ -36,12 +36,21 @@ impl Runbook<'_> {
             S::Rehearse => {
                 "This migrates a copy of the metadata, and tells how long the real migration will take. It changes nothing."
             }
+            S::FirstUpgrade => &format!(
+                "The brokers restart on Apache Kafka 3.9, with their present `inter.broker.protocol.version`. Read Apache Kafka's \
+                 upgrade notes for the versions that you skip. Keep the old installation and the original files.\n\n{HOW_TO_RESTART}"
+            ),
+            S::RaiseProtocol => &format!(
+                "**After this step, you cannot return to an Apache Kafka version older than 3.9.** Begin it only when every \
+                 broker runs 3.9, and you trust that version.\n\n{HOW_TO_RESTART}"
+            ),
             S::StartControllers => RESTRICT_THE_PORT,
-            S::OtherBrokers => "Let the first broker run for a while before you go on.",
+            S::OtherUpgrades | S::OtherBrokers => "Let the first broker run for a while before you go on.",
             S::Prepare => &format!("No broker restarts. {RESTRICT_THE_PORT}"),
             S::KraftBrokers => &format!(
                 "This step starts Apache Kafka 4, which rejects clients older than Kafka 2.1. To stay on your version, set \
-                 `KAFKA_4_HOME=$KAFKA_HOME`. Keep the earlier files, and do not format any directory.\n\n{HOW_TO_RESTART}"
+                 `KAFKA_4_HOME=${}`. Keep the earlier files, and do not format any directory.\n\n{HOW_TO_RESTART}",
+                self.program(step.nodes[0], Setup::Migration).mark_and_home().1
             ),
             S::Finalize => "**After this step, you cannot return to an Apache Kafka version older than 3.7.**",
             S::ConvertFiles => {
@@ -147,6 +156,7 @@ impl Runbook<'_> {
     /// `end` is the irreversible step before which these steps can be taken back.
     pub(super) fn introduce_rollback(&mut self, end: &Step) {
         self.heading(match end.name {
+            StepName::RaiseProtocol => "Return to the old version",
             StepName::Finalize => "Roll back",
             StepName::StartKraft => "Go back to ZooKeeper",
             _ => "Return to Kedge",
@@ -165,7 +175,7 @@ impl Runbook<'_> {
     fn introduce_back(&mut self, step: StepName) {
         use StepName as S;
         let text = match step {
-            S::KraftBrokers => "A rollback needs every broker in migration mode, on your old version.",
+            S::KraftBrokers => "A rollback needs every broker in migration mode, on Apache Kafka 3.",
             S::Migrate => "A ZooKeeper-mode broker becomes the controller again.",
             S::Prepare => "This stops the controllers on the brokers, and deletes their metadata log.",
             S::StartControllers => "Stop the controllers. Their data stays.",

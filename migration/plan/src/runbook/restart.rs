@@ -16,15 +16,18 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Program {
     Apache,
+    /// The installation to which the plan upgrades.
+    Apache3,
     Apache4,
     Kedge,
 }
 
 impl Program {
     /// The program's mark in a code block, and the shell variable with its installation directory.
-    fn mark_and_home(self) -> (&'static str, &'static str) {
+    pub(super) fn mark_and_home(self) -> (&'static str, &'static str) {
         match self {
             Program::Apache => ("apache", "KAFKA_HOME"),
+            Program::Apache3 => ("apache-3", "KAFKA_3_HOME"),
             Program::Apache4 => ("apache-4", "KAFKA_4_HOME"),
             Program::Kedge => ("kedge", "KEDGE_HOME"),
         }
@@ -143,7 +146,10 @@ impl Runbook<'_> {
         let node = &self.procedure.nodes[&id];
         match setup {
             Setup::Original if node.apache_release.is_some() => Program::Apache,
-            Setup::Migration if node.keeps_apache_kafka => Program::Apache,
+            Setup::Upgraded => Program::Apache3,
+            Setup::NewProtocol if self.procedure.position(StepName::FirstUpgrade).is_some() => Program::Apache3,
+            Setup::NewProtocol => Program::Apache,
+            Setup::Migration if node.keeps_apache_kafka => self.program(id, Setup::NewProtocol),
             Setup::Apache4 => Program::Apache4,
             Setup::SelfContained => self.program(id, self.procedure.setup_before_clean_up(id)),
             Setup::Original | Setup::Stopped | Setup::Migration | Setup::KedgeKraft => Program::Kedge,

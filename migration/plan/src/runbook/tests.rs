@@ -208,6 +208,8 @@ fn expected(layout: &Layout<'_>, procedure: &Procedure, deed: Deed, written: &mu
         }
         H::WriteSelfContainedFile if procedure.setup_before_clean_up(id) >= Setup::KedgeKraft => &[],
         H::WriteKraftFile | H::WriteSelfContainedFile => &["--write "],
+        H::WriteUpgradeFile => &["-upgrade.properties\""],
+        H::WriteProtocolFile => &["inter.broker.protocol.version=3.9"],
         H::Stage => panic!("a plan has no such operation"),
         H::Format => &["storage format"],
         H::CheckOffline => &["offline plan"],
@@ -267,5 +269,16 @@ fn the_runbook_does_what_a_run_does_forward_and_back() {
             let voters = (1..=n_voters).map(if is_separate { separate } else { on_brokers }).collect();
             compare(&Layout::new(&cluster, route, target, Some(voters), Paths::default()).unwrap());
         }
+    }
+}
+
+#[test]
+fn the_runbook_upgrades_as_a_run_does() {
+    let mut with_old_protocol = example_clusters::cluster(3, 2, 8);
+    let old = with_old_protocol.clone();
+    with_old_protocol.brokers.values_mut().for_each(|broker| broker.apache_release = Some(crate::upgrade::RELEASE));
+    for cluster in [old, with_old_protocol] {
+        let voters = Some([(11, "ctl:9093".to_owned())].into());
+        compare(&Layout::new(&cluster, Route::ApacheBrokers, Target::Apache4, voters, Paths::default()).unwrap());
     }
 }

@@ -3,3 +3,4 @@
 mod rolling;
 mod runs;
 mod simulation;
+mod upgrade;

@@ -7,6 +7,7 @@ use std::{
 
 use kedge_metadata_state::history::CanaryTotals;
 use kedge_plan::{
+    cluster::Cluster,
     example_clusters,
     files::Files,
     layout::{Layout, Paths},
@@ -25,10 +26,13 @@ pub(crate) const STOP_TIME: Duration = Duration::from_secs(7);
 pub(crate) const START_TIME: Duration = Duration::from_secs(20);
 
 pub(crate) fn procedure(route: Route, n_brokers: i32) -> Procedure {
-    let cluster = example_clusters::cluster(n_brokers, 3, 9);
+    procedure_for(&example_clusters::cluster(n_brokers, 3, 9), route)
+}
+
+pub(crate) fn procedure_for(cluster: &Cluster, route: Route) -> Procedure {
     let voters =
         route.has_separate_controllers().then(|| (3001..=3003).map(|id| (id, format!("ctl{id}:9093"))).collect());
-    let layout = Layout::new(&cluster, route, Target::Apache4, voters, Paths::default()).unwrap();
+    let layout = Layout::new(cluster, route, Target::Apache4, voters, Paths::default()).unwrap();
     let mut procedure = Procedure::new(&layout, &Files::default(), "plan".to_owned());
     procedure.nodes.iter_mut().for_each(|(id, node)| node.rack = Some((id % RACKS).to_string()));
     procedure
@@ -242,6 +246,12 @@ impl<'a> Simulation<'a> {
         }
     }
 
+    /// Whether a broker has started with a protocol version that the old program cannot read.
+    pub(crate) fn has_new_protocol(&self) -> bool {
+        self.procedure.position(StepName::RaiseProtocol).is_some()
+            && self.hosts.values().any(|host| host.configured >= Setup::NewProtocol)
+    }
+
     fn may_roll(&self, id: i32, setup: Setup) -> bool {
         let is_free = !self.voters().contains(&id) || self.released == Some(id) || self.phase == Phase::HandedOver;
         self.hosts[&id].is_staged && if self.is_apache_4(setup) { is_free } else { !self.is_upgraded }
@@ -249,6 +259,18 @@ impl<'a> Simulation<'a> {
 
     fn may_run(&self, id: i32, setup: Setup, route: Route) -> bool {
         match (setup, route) {
+            (Setup::Original | Setup::Upgraded, _)
+                if self.has_new_protocol() && self.procedure.nodes[&id].is_broker() =>
+            {
+                false
+            }
+            (Setup::Upgraded, _) => true,
+            (Setup::NewProtocol, _) => {
+                let runs_old_version =
+                    |id: &i32| self.hosts[id].configured == Setup::Original || self.runs(*id, Setup::Original);
+                let mut brokers = self.procedure.nodes.iter().filter(|(_, node)| node.is_broker());
+                self.phase == Phase::ZooKeeper && !brokers.any(|(id, _)| runs_old_version(id))
+            }
             (Setup::Original, _) => self.phase == Phase::ZooKeeper && !self.is_prepared && !self.is_exported,
             (Setup::Apache4, Route::Offline) => self.hosts.values().all(|host| host.is_adopted),
             (Setup::Apache4, _) if self.voters().contains(&id) => {

@@ -1,6 +1,9 @@
 //! What a run asks the brokers, the controllers and ZooKeeper.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+};
 
 use kedge_admin::{
     logins::LoginArgs,
@@ -13,10 +16,14 @@ use kedge_admin::{
     },
 };
 use kedge_client::tool::ToolError;
-use kedge_inspect::tree::{self, Ensemble};
-use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
+use kedge_inspect::{
+    apache,
+    tree::{self, Ensemble},
+};
+use kedge_metadata_state::{BrokerId, oldest_peer_version::Release, sidecar::MigrationPhase};
 use kedge_metadata_store::handover::VoterMode;
 use kedge_migration::{
+    apache_brokers::ApacheSettings,
     handover::{
         ClusterFacts,
         voters::{Leader, Plan, Voter, Voters},
@@ -24,7 +31,7 @@ use kedge_migration::{
     node_api::MigrationStatus,
     state::MigrationState,
 };
-use kedge_plan::{procedure::Procedure, state::ClusterStatus, steps::Phase, world::Failure};
+use kedge_plan::{procedure::Procedure, state::ClusterStatus, steps::Phase, upgrade::ZooKeeperVersion, world::Failure};
 
 use super::{failed, topology};
 
@@ -176,6 +183,26 @@ impl<'a> Cluster<'a> {
             active_controller: summary.controller.map(|it| it.node_id),
             ..ClusterStatus::default()
         })
+    }
+
+    pub(super) async fn zookeeper_versions(&self) -> BTreeMap<String, Option<ZooKeeperVersion>> {
+        tree::server_versions(self.zookeeper.as_ref().expect("a migration has it")).await
+    }
+
+    pub(super) async fn apache_settings(&self, id: BrokerId) -> Result<(Release, ApacheSettings), Failure> {
+        let address = self.procedure.nodes[&id].broker_address.as_deref().expect("only a broker is upgraded");
+        let mut errors = Vec::new();
+        for (_, connector) in self.places.to_brokers() {
+            match apache::survey(&connector, id, address).await {
+                Ok((broker, settings)) => return Ok((broker.release, settings)),
+                Err(error) => errors.push(error.to_string()),
+            }
+        }
+        Err(self.not_yet(format!(
+            "{} does not report its settings: {}",
+            self.procedure.node_name(id),
+            errors.join("; ")
+        )))
     }
 
     pub(super) async fn facts(&self) -> Result<ClusterFacts, Failure> {

@@ -22,7 +22,7 @@ impl Driver<'_> {
     pub(super) fn evidence(&mut self, step: StepName) -> String {
         let mut parts = vec![self.programs(), self.canary_figures()];
         match step {
-            StepName::OtherBrokers | StepName::OtherNodes | StepName::PassiveVoters => {
+            StepName::OtherUpgrades | StepName::OtherBrokers | StepName::OtherNodes | StepName::PassiveVoters => {
                 parts.push(Ok(wrapped("watch    ", WATCH)))
             }
             StepName::KraftBrokers | StepName::Finalize => parts.extend([self.time_in_state(), self.comparison()]),

@@ -1,13 +1,17 @@
 //! Opens the hosts that the inventory names, and tells each one about its node.
 
-use std::{collections::BTreeMap, path::Path, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    time::Duration,
+};
 
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::read_text;
 use kedge_files::names::run::{INVENTORY_FILE, SECRET_FILE};
 use kedge_metadata_state::BrokerId;
 use kedge_net::random::random_uuid;
-use kedge_plan::{procedure::Procedure, world::Failure};
+use kedge_plan::{files::upgrade_file_name, procedure::Procedure, steps::Setup, world::Failure};
 
 use super::{Settings, failed};
 use crate::{
@@ -66,13 +70,10 @@ pub(crate) fn assignments(
     let mut assignments = BTreeMap::new();
     for (node_id, host) in hosts {
         let node = procedure.nodes[&node_id].clone();
-        let file = node
-            .settings_file
-            .as_ref()
-            .map(|name| read_properties(&plan_dir.join(name)))
-            .transpose()?
-            .unwrap_or_default();
-        let needs_secret = file.iter().any(|(_, value)| value.contains(&planned_secret));
+        let setups: BTreeSet<Setup> = procedure.setups(node_id).collect();
+        let settings = read_settings(plan_dir, node.settings_file.clone())?;
+        let upgrade_file = setups.contains(&Setup::Upgraded).then(|| upgrade_file_name(node_id));
+        let needs_secret = settings.values().any(|value| value.contains(&planned_secret));
         let secret = needs_secret.then(|| read_text(&secret_path)).transpose().map_err(in_file(&secret_path))?;
         let assignment = Assignment {
             plan_id: procedure.id.clone(),
@@ -84,11 +85,17 @@ pub(crate) fn assignments(
             node_id,
             node,
             host,
-            setups: procedure.setups(node_id).collect(),
-            settings: file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect(),
+            setups,
+            settings,
+            upgrade_settings: read_settings(plan_dir, upgrade_file)?,
             secret_file: secret.map(|text| (planned_secret.clone(), text)),
         };
         assignments.insert(node_id, assignment);
     }
     Ok(assignments)
+}
+
+fn read_settings(plan_dir: &Path, name: Option<String>) -> Result<BTreeMap<String, String>, ToolError> {
+    let file = name.map(|name| read_properties(&plan_dir.join(name))).transpose()?.unwrap_or_default();
+    Ok(file.iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
 }

@@ -7,10 +7,12 @@ use kedge_admin::retention::{self, Retention};
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{
     state::{NodeStatus, Process},
-    world::Failure,
+    steps::Setup,
+    world::{Failure, World as _},
 };
 
 use super::{Driver, commands, failed};
+use crate::protocol::Task;
 
 /// Older versions of Apache Kafka do not say where a value comes from.
 const FIRST_RELEASE_WITH_SYNONYMS: (u8, u8) = (1, 1);
@@ -24,7 +26,14 @@ fn static_value(output: &str, key: &str) -> Option<String> {
 }
 
 impl Driver<'_> {
-    /// Fails with [`Failure::NotYet`] if the broker does not tell. One that a run has restarted was compared before that.
+    /// Runs a task that writes or checks the file with which a node will start.
+    pub(super) fn prepare_restart(&mut self, id: BrokerId, task: Task) -> Result<(), Failure> {
+        let Some(next) = self.perform(id, task)?.retention else { return Ok(()) };
+        let status = self.inspect(&[id])?[&id];
+        self.check_running_retention(id, &status, &next)
+    }
+
+    /// Fails with [`Failure::NotYet`] if the broker does not tell. One that has got that file already was compared before.
     pub(super) fn check_running_retention(
         &mut self,
         id: BrokerId,
@@ -35,7 +44,7 @@ impl Driver<'_> {
         let can_tell = node.is_broker()
             && node.apache_release.is_none_or(|release| release >= FIRST_RELEASE_WITH_SYNONYMS)
             && matches!(status.process, Process::Running(..));
-        if self.settings.accepts_loss || status.intent.is_some() || !can_tell {
+        if self.settings.accepts_loss || status.is_restarting || status.setup() >= Setup::Migration || !can_tell {
             return Ok(());
         }
         let describe = commands::current(self.settings, self.procedure).describe_configs(Some(id)).words("--all");

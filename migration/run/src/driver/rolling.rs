@@ -93,9 +93,7 @@ impl Driver<'_> {
     pub(super) fn stage(&mut self, id: BrokerId) -> Result<(), Failure> {
         let needs_facts = self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver;
         let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
-        let output = self.perform(id, Task::Stage(facts.map(Box::new)))?;
-        let status = self.inspect(&[id])?[&id];
-        output.retention.map_or(Ok(()), |next| self.check_running_retention(id, &status, &next))
+        self.prepare_restart(id, Task::Stage(facts.map(Box::new)))
     }
 
     /// The hosts check only the files, and Kedge reads its listeners' settings nowhere else.

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, SELF_CONTAINED_FILE};
+use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, PROTOCOL_FILE, SELF_CONTAINED_FILE, UPGRADE_FILE};
 use kedge_plan::{
     rolling::NodeSurvey,
     routes::Route,
@@ -136,6 +136,8 @@ impl Node {
             true if uses(KRAFT_FILE) => Setup::Apache4,
             false if uses(KRAFT_FILE) => Setup::KedgeKraft,
             _ if uses(MIGRATION_FILE) => Setup::Migration,
+            _ if uses(PROTOCOL_FILE) => Setup::NewProtocol,
+            _ if uses(UPGRADE_FILE) => Setup::Upgraded,
             _ => Setup::Original,
         })
     }
@@ -211,7 +213,7 @@ impl Node {
         if self.rolling().is_some() {
             return Ok(self.process()?.and_then(|process| process.properties_file()));
         }
-        let Some(process) = self.process()?.filter(|_| setup >= Setup::Migration) else { return Ok(None) };
+        let Some(process) = self.process()?.filter(|_| setup > Setup::Stopped) else { return Ok(None) };
         Ok(process.command_line.file.clone().filter(|_| self.setup_of(&process, setup).is_ok_and(|it| it == setup)))
     }
 
@@ -220,10 +222,11 @@ impl Node {
         // The operator may have corrected a script after a failed start.
         let is_new = former != intent.setup && former != Setup::SelfContained;
         if script::path(&self.assignment, intent.setup).is_some_and(|path| is_new || !path.exists()) {
-            let current = self
-                .script_text(former)?
-                .map(|text| Ok::<_, HostError>((text, self.current_file(former)?)))
-                .transpose()?;
+            let file =
+                self.current_file(former)?.unwrap_or_else(|| self.assignment.file(script::file_name(former)).into());
+            let current =
+                self.script_text(former)?.filter(|_| script::is_derived(&self.assignment, former, intent.setup));
+            let current = current.map(|text| (text, file));
             script::write(&self.assignment, launch, intent.setup, current)?;
         }
         Ok(())
@@ -284,6 +287,7 @@ impl Node {
             job.launch.properties_file = rolling::real_file(&job.launch)?;
         }
         if let Task::Check(check) = job.task {
+            job.current_file = self.current_file(setup)?.filter(|_| self.rolling().is_none());
             return self.check(check, job);
         }
         self.store.check_lock()?;

@@ -7,7 +7,9 @@ use std::{
 };
 
 use kedge_config::{java_agents::JavaAgent, log4j};
-use kedge_files::names::run::{KRAFT_FILE, LOG_LEVELS_FILE, LOGS_DIR, MIGRATION_FILE, SELF_CONTAINED_FILE};
+use kedge_files::names::run::{
+    KRAFT_FILE, LOG_LEVELS_FILE, LOGS_DIR, MIGRATION_FILE, PROTOCOL_FILE, SELF_CONTAINED_FILE, UPGRADE_FILE,
+};
 use kedge_plan::steps::Setup;
 use kedge_report::view::quoted;
 
@@ -42,6 +44,7 @@ const NOT_COPIED: [&str; 15] = [
     "WATCHDOG_PID",
     "WATCHDOG_USEC",
 ];
+const NAMES_NO_FILE: &str = "the last exec of its start script does not name the properties file with which it runs";
 /// A pod's script is written before it has the new image, and a deployment tool may restore the old one.
 const FIND_KAFKA_4: &str = r#"for jar in "$home"/libs/kafka_*-[0-3].*.jar "$home"/share/java/kafka/kafka_*-[0-7].*.jar; do
     if [ -e "$jar" ]; then echo "This image has $jar, and not Apache Kafka 4."; exit 1; fi
@@ -66,6 +69,7 @@ pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
     match setup {
         Setup::Apache4 => Some(&assignment.host.kafka_4_home),
         Setup::SelfContained if assignment.setups.contains(&Setup::Apache4) => Some(&assignment.host.kafka_4_home),
+        Setup::Upgraded | Setup::NewProtocol => Some(&assignment.host.kafka_home),
         Setup::Migration if assignment.node.keeps_apache_kafka => Some(&assignment.host.kafka_home),
         _ => None,
     }
@@ -74,6 +78,12 @@ pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
 /// Whether the script of this setup starts Kedge.
 pub fn runs_kedge(assignment: &Assignment, setup: Setup) -> bool {
     setup > Setup::Stopped && apache_home(assignment, setup).is_none()
+}
+
+/// Whether it starts another installation of Apache Kafka than the broker's original one.
+fn runs_new_apache(assignment: &Assignment, setup: Setup) -> bool {
+    apache_home(assignment, setup).is_some()
+        && (setup >= Setup::Apache4 || assignment.setups.contains(&Setup::Upgraded))
 }
 
 /// Reads the output of `kafka-server-start --version`. Confluent Platform 7.9 is Apache Kafka 3.9, and 8.0 is 4.0.
@@ -109,8 +119,9 @@ pub fn installed_version(home: &Path) -> Option<(u8, u8)> {
     ["libs", "share/java/kafka"].iter().find_map(|dir| version_of_libraries(&home.join(dir)))
 }
 
-pub(super) fn version_of_libraries(dir: &Path) -> Option<(u8, u8)> {
-    broker_jars(dir).find_map(|name| version_of_jar(&name))
+/// The highest, if one installation was unpacked over another.
+pub(crate) fn version_of_libraries(dir: &Path) -> Option<(u8, u8)> {
+    broker_jars(dir).filter_map(|name| version_of_jar(&name)).max()
 }
 
 /// The installation's own Log4j 2 file, into which the former levels are merged.
@@ -157,6 +168,11 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
     if let Some(filter) = log_levels::for_kedge(&launch.log_levels).filter(|_| runs_kedge(assignment, setup)) {
         variables.entry("KEDGE_LOG".to_owned()).or_insert(filter);
     }
+    if runs_new_apache(assignment, setup) {
+        // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
+        let present = variables.get(LOG_FILES_DIR_VARIABLE).cloned();
+        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file(LOGS_DIR)));
+    }
     if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) {
         // The former value names a file for Log4j 1. The start script replaces an empty one with its own.
         let base = log4j2_file(&assignment.host).filter(|_| !launch.log_levels.is_empty());
@@ -167,9 +183,6 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
         if !variables.get(log4j::VARIABLE).is_some_and(|options| options.contains("-Dlog4j2.")) {
             variables.insert(log4j::VARIABLE.to_owned(), option.unwrap_or_default());
         }
-        // By default, Apache Kafka logs into its installation, where the service's user can rarely write.
-        let present = variables.get(LOG_FILES_DIR_VARIABLE).cloned();
-        variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file(LOGS_DIR)));
         if let Some(home) = &assignment.host.kafka_4_java_home {
             variables.insert("JAVA_HOME".to_owned(), home.clone());
             // Java 17 does not start with Java 8's options for the GC log, and the check of the host leaves them out.
@@ -209,7 +222,7 @@ fn text_with(assignment: &Assignment, launch: &Launch, setup: Setup, kedge: &Pat
     let mut text = header(assignment);
     let word = |path: &Path| quoted(&path.to_string_lossy());
     text += &exports(&environment(assignment, launch, setup));
-    if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) && !launch.environment.contains_key("LOG_DIR") {
+    if runs_new_apache(assignment, setup) && !launch.environment.contains_key("LOG_DIR") {
         text += &format!(
             "# Its JVM does not start without its GC log.\n[ -w \"$LOG_DIR\" ] || LOG_DIR={}\n",
             quoted(&assignment.file(LOGS_DIR))
@@ -233,6 +246,8 @@ fn text_with(assignment: &Assignment, launch: &Launch, setup: Setup, kedge: &Pat
 /// The properties file of a setup in which a node runs.
 pub fn file_name(setup: Setup) -> &'static str {
     match setup {
+        Setup::Upgraded => UPGRADE_FILE,
+        Setup::NewProtocol => PROTOCOL_FILE,
         Setup::SelfContained => SELF_CONTAINED_FILE,
         Setup::KedgeKraft | Setup::Apache4 => KRAFT_FILE,
         Setup::Original | Setup::Stopped | Setup::Migration | Setup::Changed | Setup::Other => MIGRATION_FILE,
@@ -267,11 +282,12 @@ fn self_contained(
     assignment: &Assignment,
     launch: &Launch,
     mut text: String,
-    file: Option<PathBuf>,
+    file: PathBuf,
 ) -> Result<String, HostError> {
-    let mut files = file.into_iter().chain([KRAFT_FILE, MIGRATION_FILE].map(|name| assignment.files_dir().join(name)));
+    let mut files =
+        [file].into_iter().chain([KRAFT_FILE, MIGRATION_FILE].map(|name| assignment.files_dir().join(name)));
     let Some(argument) = files.find_map(|file| find_file(&text, &file)) else {
-        return refuse("the last exec of its start script does not name the properties file with which it runs");
+        return refuse(NAMES_NO_FILE);
     };
     text.replace_range(argument, &quoted(&assignment.file(SELF_CONTAINED_FILE)));
     // The old scripts have named their files through their own directory, which the operator may now remove.
@@ -288,15 +304,26 @@ fn self_contained(
     Ok(text)
 }
 
-/// Writes the script of a setup. `current` has the text of the script that the node uses, and the file with which it runs.
+/// Whether the script of `next` is that of `former` with another file, so that it keeps the operator's corrections.
+pub(super) fn is_derived(assignment: &Assignment, former: Setup, next: Setup) -> bool {
+    let runs_3_9 = |setup| (Setup::Upgraded..=Setup::Migration).contains(&setup);
+    next == Setup::SelfContained
+        || (assignment.setups.contains(&Setup::NewProtocol) && runs_3_9(former) && runs_3_9(next))
+}
+
+/// Writes the script of a setup. `current` has the text of the script from which it [is derived](is_derived), and that script's file.
 pub(super) fn write(
     assignment: &Assignment,
     launch: &Launch,
     setup: Setup,
-    current: Option<(String, Option<PathBuf>)>,
+    current: Option<(String, PathBuf)>,
 ) -> Result<(), HostError> {
-    let text = match current.filter(|_| setup == Setup::SelfContained) {
-        Some((text, file)) => self_contained(assignment, launch, text, file)?,
+    let file = assignment.files_dir().join(file_name(setup));
+    let text = match current {
+        Some((text, present)) if setup == Setup::SelfContained => self_contained(assignment, launch, text, present)?,
+        Some((text, present)) => {
+            with_word_replaced(&text, &present, &file).map_or_else(|| refuse(NAMES_NO_FILE), Ok)?
+        }
         None => text(assignment, launch, setup),
     };
     let path = path(assignment, setup).expect("it is not the original setup");
@@ -318,7 +345,7 @@ pub(super) fn write_text(
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use kedge_config::{Properties, java_agents::JVM_VARIABLES};
     use kedge_plan::{example_clusters, layout::Layout, procedure::Procedure, routes::Route};
 
@@ -335,7 +362,7 @@ mod tests {
         assert_eq!(parse_apache_version("USAGE: kafka-server-start.sh"), None);
     }
 
-    fn broker() -> Assignment {
+    pub(crate) fn broker() -> Assignment {
         let cluster = example_clusters::cluster(1, 2, 8);
         let layout = Layout::new(&cluster, Route::Combined, Default::default(), None, Default::default()).unwrap();
         let plan = Procedure::new(&layout, &Default::default(), "plan".to_owned());
@@ -346,6 +373,7 @@ mod tests {
             host: hosts[&1].clone(),
             setups: plan.setups(1).collect(),
             settings: BTreeMap::new(),
+            upgrade_settings: BTreeMap::new(),
             secret_file: None,
             route: plan.route,
             rolling: None,
@@ -361,7 +389,7 @@ mod tests {
         let (libraries_dir, working_dir) = (Some("/opt/k/bin/../libs".into()), "/opt/k".into());
         let launch = Launch { libraries_dir, working_dir, ..Launch::default() };
         let current = "export A='-Da=file:/opt/k/bin/../config/a -Db=bin/../config/b -Dc=/usr/bin/../c'\nexec kedge server \"/my file\" --x\n";
-        let text = self_contained(&broker(), &launch, current.to_owned(), Some("/my file".into())).unwrap();
+        let text = self_contained(&broker(), &launch, current.to_owned(), "/my file".into()).unwrap();
         let file = broker().file(SELF_CONTAINED_FILE);
         assert_eq!(
             text,
@@ -370,7 +398,7 @@ mod tests {
             )
         );
         assert!(!starts_with_file(&text, Path::new(SELF_CONTAINED_FILE)));
-        assert!(self_contained(&broker(), &launch, current.to_owned(), Some("/my".into())).is_err());
+        assert!(self_contained(&broker(), &launch, current.to_owned(), "/my".into()).is_err());
     }
 
     #[test]

@@ -14,7 +14,8 @@ use std::{
 };
 
 use kedge_files::names::run::{
-    APACHE_4_FILE, KRAFT_FILE, LAUNCH_FILE, MIGRATION_FILE, OUTPUT_FILE, PROCESS_FILE, SELF_CONTAINED_FILE,
+    APACHE_4_FILE, KRAFT_FILE, LAUNCH_FILE, MIGRATION_FILE, OUTPUT_FILE, PROCESS_FILE, PROTOCOL_FILE,
+    SELF_CONTAINED_FILE, UPGRADE_FILE,
 };
 use kedge_plan::{state::Process, steps::Setup};
 use kedge_support::{
@@ -171,9 +172,10 @@ impl Found {
     fn of_assignment(assignment: &Assignment, pod: Option<PodView>) -> Found {
         let mut found = Found::default();
         let (node_dir, files_dir) = (assignment.node_dir(), assignment.files_dir());
-        found.node.other_files = [MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE]
-            .map(|name| (name, files_dir.join(name)))
-            .into();
+        found.node.other_files =
+            [UPGRADE_FILE, PROTOCOL_FILE, MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE]
+                .map(|name| (name, files_dir.join(name)))
+                .into();
         if let Some(view) = pod {
             found.gathered = gather_pod_view(view);
             let saved = recorded(&node_dir.join(LAUNCH_FILE), "").and_then(|it| serde_json::from_value(it).ok());

@@ -29,6 +29,22 @@ pub(super) fn tuning_options(job: &Job) -> Vec<String> {
 }
 
 fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) -> Result<String, ToolError> {
+    match try_script(job, setup, home, name, &[argument])? {
+        (true, text) => Ok(text),
+        (false, text) => {
+            Err(ToolError(format!("{name} in {} has failed with the service's environment:\n{text}", home.display())))
+        }
+    }
+}
+
+/// Whether a script succeeds, and its output.
+pub(super) fn try_script(
+    job: &Job,
+    setup: Setup,
+    home: &Path,
+    name: &str,
+    arguments: &[&str],
+) -> Result<(bool, String), ToolError> {
     let mut variables = script::environment(&job.assignment, &job.launch, setup);
     // The running broker has the ports of JMX and of the agents, the log files, and most of the memory.
     for name in ["JMX_PORT", "KAFKA_JMX_OPTS", "KAFKA_DEBUG", "KAFKA_LOG4J_OPTS", "KAFKA_GC_LOG_OPTS"] {
@@ -39,14 +55,11 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
     }
     let logs = tempfile::tempdir()?;
     let mut command = Command::new(script::apache_script(home, name));
-    command.arg(argument).env_clear().envs(variables).env("LOG_DIR", logs.path());
+    command.args(arguments).env_clear().envs(variables).env("LOG_DIR", logs.path());
     let output = child::run(&mut command, Vec::new(), JVM_TIMEOUT).map_err(ToolError::new)?;
     // The JVM repeats the options from its environment, which may contain passwords.
     let text = output.text().lines().filter(|line| !line.contains("Picked up ")).collect::<Vec<_>>().join("\n");
-    match output.code {
-        Some(0) => Ok(text),
-        _ => Err(ToolError(format!("{name} in {} has failed with the service's environment:\n{text}", home.display()))),
-    }
+    Ok((output.code == Some(0), text))
 }
 
 /// Starts the JVM of Apache Kafka 4. Returns its version.
@@ -65,20 +78,24 @@ pub(super) fn check_kafka_4(job: &Job) -> Result<String, ToolError> {
 
 /// Checks the installation that a broker keeps during the migration.
 pub(super) fn check_present_installation(job: &Job) -> Result<(), ToolError> {
-    let home = &job.assignment.host.kafka_home;
+    // The plan may know only a lower bound of the broker's release.
+    let is_right = |found: (u8, u8)| found.0 == 3 && Some(found) >= job.assignment.node.apache_release;
+    check_installation(&job.assignment.host.kafka_home, is_right).map_err(|problem| {
+        ToolError(format!("{problem}. Check kafka.home in the inventory. It must be the version that the broker runs."))
+    })
+}
+
+/// Checks that the service can start an installation, and that it has the right version.
+pub(super) fn check_installation(home: &Path, is_right: impl Fn((u8, u8)) -> bool) -> Result<(), ToolError> {
     let start_script = script::apache_script(home, "kafka-server-start");
-    let problem = match script::installed_version(home) {
+    Err(ToolError(match script::installed_version(home) {
         _ if rustix::fs::access(&start_script, rustix::fs::Access::EXEC_OK).is_err() => {
             format!("The service cannot run {}", start_script.display())
         }
-        // The plan may know only a lower bound of the broker's release.
-        Some(found @ (3, _)) if Some(found) >= job.assignment.node.apache_release => return Ok(()),
+        Some(found) if is_right(found) => return Ok(()),
         Some((major, minor)) => format!("{} is Apache Kafka {major}.{minor}", home.display()),
         None => format!("{} has no JAR file of a broker", home.display()),
-    };
-    Err(ToolError(format!(
-        "{problem}. Check kafka.home in the inventory. It must be the version that the broker runs."
-    )))
+    }))
 }
 
 /// The quorum stays static, as the nodes' files describe it.

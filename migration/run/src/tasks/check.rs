@@ -22,7 +22,7 @@ use kedge_plan::{
     steps::{Setup, Target},
 };
 
-use super::{apache, report_problems, rolling, write_migration_file};
+use super::{apache, report_problems, rolling, upgrade, write_migration_file};
 use crate::{
     child,
     host::{files, jvm_options, script},
@@ -38,12 +38,7 @@ pub(super) fn check(
 ) -> Result<(), ToolError> {
     let assignment = &job.assignment;
     if is_going_back {
-        // After a move to Apache Kafka 4, the node keeps its new file.
-        let needs_original = assignment.change() != Some(&Change::Move { to: Target::Apache4 });
-        return needs_original
-            .then_some(job)
-            .map_or(Ok(()), check_original)
-            .and_then(|()| rolling::check_way_back(job));
+        return check_way_back(job);
     }
     if let Some(anchor) = job.anchor.as_ref().filter(|anchor| files::anchor(&anchor.path).as_ref() != Some(anchor)) {
         return Err(ToolError(format!(
@@ -57,7 +52,10 @@ pub(super) fn check(
     check_jvm(job, output)?;
     let temporary = tempfile::tempdir()?;
     let is_untouched = job.setup == Setup::Original;
-    let file = is_untouched.then(|| write_migration_file(job, temporary.path())).transpose()?;
+    let has_no_file = is_untouched || matches!(job.setup, Setup::Upgraded | Setup::NewProtocol);
+    let write =
+        || write_migration_file(&upgrade::based_on(job, Setup::NewProtocol, temporary.path())?, temporary.path());
+    let file = has_no_file.then(write).transpose()?;
     if let Some(file) = &file {
         check_file(job, file, output)?;
     }
@@ -68,6 +66,8 @@ pub(super) fn check(
         match (script::apache_home(assignment, setup), &file) {
             // Only the driver can try the image.
             (Some(_), _) if assignment.host.service.has_images() => {}
+            (Some(_), _) if setup == Setup::NewProtocol => upgrade::check(job, temporary.path(), output)?,
+            (Some(_), _) if setup <= Setup::Migration && assignment.setups.contains(&Setup::NewProtocol) => {}
             (Some(_), _) if setup == Setup::Migration => apache::check_present_installation(job)?,
             (Some(home), _) => {
                 let version = apache::check_kafka_4(job)?;
@@ -83,6 +83,19 @@ pub(super) fn check(
         output.java = java_needs(job, &file)?;
     }
     Ok(())
+}
+
+fn check_way_back(job: &Job) -> Result<(), ToolError> {
+    let assignment = &job.assignment;
+    if job.setup > Setup::NewProtocol && assignment.setups.contains(&Setup::NewProtocol) {
+        return rolling::check_way_back(&upgrade::based_on(job, Setup::NewProtocol, &assignment.files_dir())?);
+    }
+    // After a move to Apache Kafka 4, the node keeps its new file.
+    if assignment.change() != Some(&Change::Move { to: Target::Apache4 }) {
+        check_original(job)?;
+        upgrade::check_old_installation(job)?;
+    }
+    rolling::check_way_back(job)
 }
 
 /// What a node with this properties file needs from the image of Apache Kafka 4.

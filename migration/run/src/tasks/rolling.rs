@@ -12,7 +12,7 @@ use kedge_admin::{
 };
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::{DirectoryState, Properties, Verdict, judge_lines, kraft::NodeFile};
-use kedge_files::names::run::{APACHE_4_FILE, MIGRATION_FILE};
+use kedge_files::names::run::APACHE_4_FILE;
 use kedge_log::META_PROPERTIES;
 use kedge_migration::handover::ClusterFacts;
 use kedge_plan::{
@@ -22,7 +22,7 @@ use kedge_plan::{
 
 use super::{apache, check, convert_for_apache_4, replace, self_contained, write_migration_file};
 use crate::{
-    host::rolling::settings,
+    host::{rolling::settings, script},
     protocol::{Job, TaskOutput},
 };
 
@@ -157,8 +157,8 @@ pub(super) fn check_way_back(job: &Job) -> Result<(), ToolError> {
         Some(Change::Move { to: Target::Apache4 }) => {
             return check::check_with_kedge(job, Path::new(&job.assignment.file(APACHE_4_FILE)));
         }
-        None if job.setup >= Setup::Migration && job.launch.properties_file.is_some() => {
-            Merged::read(job.assignment.files_dir().join(MIGRATION_FILE))
+        None if job.setup > Setup::Stopped && job.launch.properties_file.is_some() => {
+            Merged::read(job.assignment.files_dir().join(script::file_name(job.setup.min(Setup::Migration))))
         }
         _ => return Ok(()),
     };

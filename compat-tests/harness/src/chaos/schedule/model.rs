@@ -122,6 +122,7 @@ fn command_of(operation: Operation) -> Option<(Command, State)> {
             // The harness does these when it stops or starts the node.
             H::WriteMigrationFile | H::WriteKraftFile | H::Format | H::CheckOffline => None,
             H::BackUp | H::PreviewFeatures | H::UpgradeFeatures => panic!("no task upgrades the features"),
+            H::WriteUpgradeFile | H::WriteProtocolFile => panic!("no task upgrades Apache Kafka"),
             H::WriteSelfContainedFile => panic!("no task cleans up"),
             H::Stage => panic!("no task is a rolling operation"),
         },

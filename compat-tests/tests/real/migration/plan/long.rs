@@ -101,7 +101,15 @@ fn follow_secured(version: ClassPath, route: &str) {
         let text = fs::read_to_string(site.directory().join(file.as_str().unwrap())).unwrap();
         assert!(!text.contains("planted"), "{text}");
     }
-    stage.follow_under_load(&runbook, &there_and_back(route));
+    let is_upgraded = route == "apache-brokers" && version != ClassPath::Kafka3_9_2;
+    let upgrade =
+        ["upgrade-brokers", "downgrade", "upgrade-brokers", "raise-protocol"].into_iter().filter(|_| is_upgraded);
+    stage.follow_under_load(&runbook, &upgrade.chain(there_and_back(route)).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_secured_cluster_is_upgraded_from_2_8_and_keeps_its_brokers() {
+    follow_secured(ClassPath::Kafka2_8_2, "apache-brokers");
 }
 
 #[test]

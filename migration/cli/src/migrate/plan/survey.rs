@@ -17,12 +17,13 @@ use kedge_migration::{
 };
 use kedge_plan::{
     cluster::{Broker, Cluster, Endpoint, ID_GENERATION},
-    refusals,
+    refusals, upgrade,
 };
 use kedge_tree_reader::{BrokerSummary, EndpointSummary, Summary};
 
 use crate::migrate::preflight;
 
+const DEFAULT_CLIENT: &str = "clients/<default>";
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
 pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, ToolError> {
@@ -56,6 +57,11 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
     let has_passwords = |(entity, values): (&String, &BTreeMap<String, String>)| {
         entity.starts_with("brokers/") && values.keys().any(|key| kedge_config::is_sensitive(key))
     };
+    let mut problems = topic_checks::with_kedge_brokers(readiness::check(&findings), &findings);
+    let of_topics =
+        summary.topics.keys().filter_map(|name| Some((name.as_str(), summary.configs.get(&format!("topics/{name}"))?)));
+    let has_tiered_storage = brokers.values().all(|it| it.settings.is_true("remote.log.storage.system.enable"));
+    problems.push(upgrade::rejected_topic_configs(of_topics, has_tiered_storage));
     Ok(Cluster {
         id: findings.cluster_id.clone(),
         zookeeper: connect.to_owned(),
@@ -64,7 +70,15 @@ pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, To
         partitions: summary.partitions(),
         partitions_without_spare_replica: partitions_without_spare_replica(&summary, &brokers),
         has_secrets: !summary.delegation_tokens.is_empty() || summary.configs.iter().any(has_passwords),
-        problems: topic_checks::with_kedge_brokers(readiness::check(&findings), &findings),
+        default_client_quotas: summary
+            .configs
+            .get(DEFAULT_CLIENT)
+            .into_iter()
+            .flat_map(BTreeMap::keys)
+            .cloned()
+            .collect(),
+        zookeeper_versions: tree::server_versions(&places.ensemble(connect)?).await,
+        problems,
         refusals: brokers.iter().flat_map(|(id, broker)| refusals::of_broker(*id, broker)).collect(),
         local_monitoring: BTreeMap::new(),
         brokers,

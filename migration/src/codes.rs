@@ -136,18 +136,6 @@ codes! {
          inter.broker.protocol.version 3.4 or later (3.7 with several log directories). Checking its settings \
          requires the DescribeConfigs permission on the cluster.",
         "Correct what is shown for each broker, and restart the brokers that you changed.";
-    pub ZOOKEEPER_TOO_OLD 210 Block, "ZooKeeper servers that are too old for Apache Kafka 3.9",
-        "The route apache-brokers upgrades the brokers to Apache Kafka 3.9, which needs ZooKeeper 3.5 or later.",
-        "Upgrade ZooKeeper to 3.8.3 or later, or take another route.";
-    pub ZOOKEEPER_UNTESTED 211 Warn, "ZooKeeper servers that may be older than Apache Kafka 3.9 asks for",
-        "Apache Kafka's upgrade notes ask for ZooKeeper 3.8.3 or later. Its ZooKeeper client also supports 3.5 to \
-         3.8.2. A server's version is unknown if it is down, needs TLS, or has the command srvr turned off.",
-        "Check the version of these servers. Before you upgrade the brokers, upgrade ZooKeeper to 3.8.3 or later if \
-         you can.";
-    pub UPGRADE_TOPIC_CONFIGS 212 Block, "topic configs with which Apache Kafka 3.9 does not start",
-        "Older versions accept flush.messages=0, a segment.index.bytes below 4, and remote.storage.enable=true on a \
-         cluster without tiered storage. A broker of 3.9 reads the configs of all topics at its start.",
-        "Change or delete these configs with kafka-configs.";
     pub QUORUM_STATE_NONE 301 Block, "the quorum was created in KRaft mode",
         "The controllers were first started without zookeeper.metadata.migration.enable=true. Such a quorum cannot \
          take over a ZooKeeper cluster once it holds brokers, topics or configs.",
@@ -640,6 +628,18 @@ codes! {
         "The file may be another node's. It is also possible that the node gets its ID from --override, or has lost \
          its disks.",
         "Check the node ID in the new file before you start the node.";
+    pub ZOOKEEPER_TOO_OLD 940 Block, "ZooKeeper servers that are too old for Apache Kafka 3.9",
+        "The route apache-brokers upgrades the brokers to Apache Kafka 3.9, which needs ZooKeeper 3.5 or later.",
+        "Upgrade ZooKeeper to 3.8.3 or later, or take another route.";
+    pub ZOOKEEPER_UNTESTED 941 Warn, "ZooKeeper servers that may be older than Apache Kafka 3.9 asks for",
+        "Apache Kafka's upgrade notes ask for ZooKeeper 3.8.3 or later. Its ZooKeeper client also supports 3.5 to \
+         3.8.2. A server's version is unknown if it is down, needs TLS, or has the command srvr turned off.",
+        "Check the version of these servers. Before you upgrade the brokers, upgrade ZooKeeper to 3.8.3 or later if \
+         you can.";
+    pub UPGRADE_TOPIC_CONFIGS 942 Block, "topic configs with which Apache Kafka 3.9 does not start",
+        "Older versions accept flush.messages=0, a segment.index.bytes below 4, and remote.storage.enable=true on a \
+         cluster without tiered storage. A broker of 3.9 reads the configs of all topics at its start.",
+        "Change or delete these configs with kafka-configs.";
 }
 
 /// The preflight checks that also apply to an offline conversion.
@@ -677,7 +677,7 @@ const SECTIONS: [&str; 9] = [
     "Rollback, finalization and undo",
     "Rejected requests",
     "Handover to Apache Kafka 4",
-    "Offline conversion",
+    "Conversions and upgrades",
 ];
 
 const PAGE_HEAD: &str = "\
@@ -689,7 +689,8 @@ The `kedge migrate` commands and the server log identify each migration problem 
 migration, or makes Kedge refuse the command. A **warning** does not. The [runbook](runbook.md) describes the migration itself.
 The KM8xx codes come from `kedge handover` ([apache-4.md](apache-4.md)), and the KM9xx codes from `kedge migrate offline`
 ([offline.md](offline.md)). Every command that converts a properties file can report KM930 to KM933.
-`kedge migrate config` and `kedge handover check` can also report KM935.
+`kedge migrate config` and `kedge handover check` can also report KM935. KM940 to KM942 concern an
+[upgrade of the brokers](apache-brokers.md#older-brokers).
 
 To look up a code in a terminal, run `kedge explain KM102`. Numbers that are missing below are not in use.
 ";

@@ -289,8 +289,8 @@ fn report(
     }
 }
 
-/// Whether preflight checks `code`: those below 500, except for missing migration settings, which `start` sends, and for the
-/// upgrade of Apache Kafka, which a plan checks. The codes about the quorum count only if it was checked, since it may not be running yet.
+/// Whether preflight checks `code`: those below 500, except for missing migration settings, which `start` sends. The codes about the
+/// quorum count only if it was checked, since it may not be running yet.
 fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
     let of_controllers = [
         codes::CONTROLLER_ID_CLASH,
@@ -303,9 +303,7 @@ fn is_looked_at(code: codes::Code, is_quorum_checked: bool) -> bool {
         codes::NODES_UNCHECKED,
     ];
     let is_about_the_quorum = of_controllers.contains(&code) || (300..400).contains(&code.0);
-    let of_other_commands =
-        [codes::BROKER_NOT_ARMED, codes::ZOOKEEPER_TOO_OLD, codes::ZOOKEEPER_UNTESTED, codes::UPGRADE_TOPIC_CONFIGS];
-    code.0 < 500 && !of_other_commands.contains(&code) && (is_quorum_checked || !is_about_the_quorum)
+    code.0 < 500 && code != codes::BROKER_NOT_ARMED && (is_quorum_checked || !is_about_the_quorum)
 }
 
 fn screen(report: &Report) -> String {

@@ -132,7 +132,7 @@ fn zookeeper_3_4_blocks_the_upgrade() {
     let line = format!("migrate plan {ROUTE} --zookeeper {}", zookeeper.connect_string(kedge_harness::cluster::CHROOT));
     let output = KedgeProcess::run(&cluster.site, line.split(' '), SOON).unwrap();
     assert!(
-        output.exit_code() == Some(3) && output.stdout.contains("KM210") && output.stdout.contains("(3.4.14)"),
+        output.exit_code() == Some(3) && output.stdout.contains("KM940") && output.stdout.contains("(3.4.14)"),
         "{output:?}"
     );
 }

@@ -27,13 +27,15 @@ source scripts/lib/stages.sh
 
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' scripts/test.sh >&2; exit 2; }
 case "$#:${1:-}" in
-    0:) mode=short; unset KEDGE_LONG ;;
+    # Without the incremental cache, a first build is faster, and is shared with .ci/run and the demo.
+    0:) mode=short; unset KEDGE_LONG; export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}" ;;
     [12]:--changed | 1:--fast | *:--real | [12]:--long | 1:--parts | 1:--setup) mode=${1#--}; shift ;;
     *) usage ;;
 esac
 if [ "$mode" = long ]; then export KEDGE_LONG=1; fi
 
-fast_tests=("$KEDGE_NEXTEST" nextest run --profile fast)
+# A third of the fast tests' time is spent waiting for processes and timers.
+fast_tests=("$KEDGE_NEXTEST" nextest run --profile fast --test-threads $(($(nproc) * 2)))
 if [ -n "${KEDGE_LONG:-}" ]; then
     selection=(--workspace --features long) real_profile=long kedge=$target_dir/release/kedge
     fast_tests+=(--ignore-default-filter)
@@ -77,7 +79,6 @@ prepare_real_tests() {
     background_stage set-up "${set_up[@]}" setup_real_tests
     stage build "$@"
     wait_for_background_stage
-    stage class-archives "$class_archives"
 }
 
 test_changed() {
@@ -117,6 +118,7 @@ test_long() {
     fi
     if grep -qv '^fast-' <<<"$parts"; then
         prepare_real_tests "${build_real_tests[@]}"
+        stage class-archives "$class_archives"
         stage build-kedge "${build_kedge[@]}"
     fi
     if grep -qE '^(chaos|hosts|kubernetes)-' <<<"$parts"; then stage last-release "${set_up[@]}" setup_last_release; fi
@@ -157,8 +159,10 @@ case "$mode" in
         begin
         # Clippy checks the other examples, and no test runs them.
         prepare_real_tests cargo build "${selection[@]}" --bins --tests --example class_archives
+        background_stage class-archives "$class_archives"
         stage fast-tests "${all_fast_tests[@]}"
         stage doc-tests "${doc_tests[@]}"
+        wait_for_background_stage
         stage real-tests "${real_tests[@]}"
         end
         ;;

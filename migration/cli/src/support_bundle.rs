@@ -12,6 +12,7 @@ use clap::{ArgGroup, Args};
 use kedge_admin::logins::LoginArgs;
 use kedge_client::{servers, tool::ToolError};
 use kedge_net::clock::{Clock as _, SystemClock};
+use kedge_plan::files::upgrade_file_name;
 use kedge_report::{exit_code::Exit, format::date_and_time, view};
 use kedge_run::{
     directory::Directory,
@@ -193,8 +194,11 @@ impl Bundle<'_> {
 
     fn add_plan(&self) {
         let (Some(dir), limits) = (self.args.cluster.plan.clone(), self.limits) else { return };
-        let nodes = self.plan.iter().flat_map(|(_, it)| it.procedure().nodes.values());
-        let names: BTreeSet<String> = nodes.filter_map(|node| node.settings_file.clone()).collect();
+        let nodes = self.plan.iter().flat_map(|(_, it)| &it.procedure().nodes);
+        let files = nodes.flat_map(|(id, node)| {
+            [node.settings_file.clone(), (!node.upgrade_lines.is_empty()).then(|| upgrade_file_name(*id))]
+        });
+        let names: BTreeSet<String> = files.flatten().collect();
         let mut gathered = Gathered::default();
         gathered.step("everything", limits.step, move |part| plan::gather(&dir, &names, limits, part));
         self.add("plan", gathered.redact());

@@ -189,10 +189,10 @@ impl<'a> Driver<'a> {
         let coming = forecast(&observed, self.settings.options.direction, self.settings.options.until);
         let hosts = self.hosts.assignments().iter().map(|(id, it)| (*id, it.host.name.as_str())).collect();
         self.operator.show_steps(&observed, &coming, &hosts);
-        self.check_hosts(&observed)?;
         if !self.is_going_back() {
             self.check_before_upgrade(&observed)?;
         }
+        self.check_hosts(&observed)?;
         if self.procedure.is_move() && self.procedure.target == Target::Kedge {
             self.check_move_to_kedge(&observed)?;
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod apache;
 pub(crate) mod check;
+mod plugins;
 mod rolling;
 pub(crate) mod self_contained;
 mod upgrade;

@@ -35,7 +35,14 @@ impl Driver<'_> {
             return Ok(());
         }
         let (release, settings) = self.runtime.block_on(self.cluster.apache_settings(id))?;
-        let (needed, planned) = (upgrade::additions(release, &settings), &self.procedure.nodes[&id].upgrade_lines);
+        let node = &self.procedure.nodes[&id];
+        if node.apache_release != Some((release.0, release.1)) {
+            let name = self.procedure.node_name(id);
+            return Err(failed(format!(
+                "This plan is out of date: {name} now runs Apache Kafka {release}. Write it again."
+            )));
+        }
+        let (needed, planned) = (upgrade::additions(release, &settings), &node.upgrade_lines);
         let in_file = self.hosts.assignments()[&id].upgrade_settings.get(PROTOCOL);
         let changed =
             needed.keys().chain(planned.keys()).map(String::as_str).find(|key| needed.get(*key) != planned.get(*key));

@@ -43,7 +43,14 @@ pub(super) struct Node {
 
 fn open_driver(assignment: &Assignment) -> Result<Box<dyn Driver>, HostError> {
     Ok(match &assignment.host.service {
-        Service::Systemd { unit } if assignment.node.is_new() => Box::new(Systemd::open(unit, Owner::Controller)?),
+        Service::Systemd { unit } if assignment.node.is_new() => match Systemd::open(unit, Owner::Controller) {
+            Ok(unit) => Box::new(unit),
+            Err(error) => {
+                return refuse(format!(
+                    "{error}\nA separate controller needs systemd and root, or a hook in the inventory."
+                ));
+            }
+        },
         Service::Systemd { unit } => match Adopted::open(assignment, unit)? {
             Some(adopted) => Box::new(adopted),
             None => Box::new(Systemd::open(unit, Owner::Broker)?),

@@ -165,6 +165,9 @@ impl Store {
         let number = self.rolling.as_ref().and_then(|it| it.rolling.as_ref()).map(|it| it.number);
         match (self.parse(&self.path())?, number) {
             (Some(ParsedState::ThisPlan(stored)), _) => Ok(stored),
+            (Some(ParsedState::OtherPlan(stored)), None) if stored.setup() == Setup::NewProtocol => refuse(
+                "another plan has upgraded this node. Continue with that plan, or see \"Begin another plan\" in docs/apache-brokers.md",
+            ),
             (Some(ParsedState::OtherPlan(stored)), None) if !stored.is_original() => {
                 refuse("another plan has changed this node. Continue with that plan, or take it back with --back")
             }

@@ -7,7 +7,12 @@ use kedge_config::jvm_monitoring::has_monitoring;
 use kedge_metadata_state::metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE};
 use kedge_plan::steps::Setup;
 
-use crate::{child, host::script, protocol::Job};
+use super::plugins;
+use crate::{
+    child,
+    host::script,
+    protocol::{Job, TaskOutput},
+};
 
 const JVM_TIMEOUT: Duration = Duration::from_secs(180);
 
@@ -38,7 +43,7 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
 }
 
 /// Whether a script succeeds, and its output.
-pub(super) fn try_script(
+fn try_script(
     job: &Job,
     setup: Setup,
     home: &Path,
@@ -76,6 +81,14 @@ pub(super) fn check_kafka_4(job: &Job) -> Result<String, ToolError> {
     }
 }
 
+/// Also checks that it can load the plugins of this properties file.
+pub(super) fn check_kafka_4_for(job: &Job, file: &Path, output: &mut TaskOutput) -> Result<(), ToolError> {
+    let (home, version) = (&job.assignment.host.kafka_4_home, check_kafka_4(job)?);
+    plugins::check(job, Setup::Apache4, home, file)?;
+    output.service.notes.push(format!("{} is Apache Kafka {version}, and its JVM starts.", home.display()));
+    Ok(())
+}
+
 /// Checks the installation that a broker keeps during the migration.
 pub(super) fn check_present_installation(job: &Job) -> Result<(), ToolError> {
     // The plan may know only a lower bound of the broker's release.
@@ -98,6 +111,29 @@ pub(super) fn check_installation(home: &Path, is_right: impl Fn((u8, u8)) -> boo
     }))
 }
 
+/// `kafka-storage info` reads a file as the broker does, and changes nothing.
+pub(super) fn read_config(job: &Job, setup: Setup, home: &Path, file: &Path) -> Result<(), ToolError> {
+    let (is_success, text) =
+        try_script(job, setup, home, "kafka-storage", &["info", "--config", &file.to_string_lossy()])?;
+    // It also fails for a log directory that is missing or empty.
+    match is_success || text.lines().any(|line| line.starts_with("Found problem")) {
+        true => Ok(()),
+        false => Err(ToolError(reason(&text))),
+    }
+}
+
+/// The exception in a tool's output, without the rejected value. A misplaced backslash can join a password to any value.
+fn reason(output: &str) -> String {
+    let exception = output.lines().find_map(|line| line.strip_prefix("Exception in thread \"main\" "));
+    let rejected = output
+        .split_once("Invalid value ")
+        .and_then(|(_, rest)| rest.lines().next()?.split_once(" for configuration "));
+    match rejected {
+        Some((value, why)) => why.replace(&format!(" {value} "), " "),
+        None => exception.unwrap_or(output).trim().to_owned(),
+    }
+}
+
 /// The quorum stays static, as the nodes' files describe it.
 pub(super) fn feature_levels(job: &Job) -> Result<Vec<String>, ToolError> {
     let output =
@@ -114,5 +150,25 @@ pub(crate) fn parse_feature_levels(output: &str) -> Result<Vec<String>, ToolErro
     match levels.iter().any(|level| level.starts_with(METADATA_VERSION_FEATURE)) {
         true => Ok(levels),
         false => Err(ToolError(format!("kafka-storage version-mapping has not printed the feature levels:\n{output}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_value_is_not_repeated() {
+        let output = "Exception in thread \"main\" org.apache.kafka.common.config.ConfigException: Invalid value 1password=hunter2 \
+            for configuration num.partitions: Not a number of type INT\n\tat org.apache.kafka.common.config.ConfigDef.parseType";
+        assert_eq!(
+            reason("Invalid value Ap=hunter2 for configuration a: Class Ap=hunter2 could not be found."),
+            "a: Class could not be found."
+        );
+        assert_eq!(reason(output), "num.partitions: Not a number of type INT");
+        assert_eq!(
+            reason("Exception in thread \"main\" java.lang.NoClassDefFoundError: a/B\n\tat c"),
+            "java.lang.NoClassDefFoundError: a/B"
+        );
     }
 }

@@ -62,6 +62,7 @@ pub(super) fn check(
     if !is_prepared && (is_untouched || assignment.route == Some(Route::Combined)) {
         check_voter_port(job)?;
     }
+    let next_file = file.clone().unwrap_or_else(|| latest_file(&assignment.files_dir()));
     for &setup in assignment.setups.iter().filter(|setup| **setup > job.setup.max(Setup::Stopped)) {
         match (script::apache_home(assignment, setup), &file) {
             // Only the driver can try the image.
@@ -69,18 +70,14 @@ pub(super) fn check(
             (Some(_), _) if setup == Setup::NewProtocol => upgrade::check(job, temporary.path(), output)?,
             (Some(_), _) if setup <= Setup::Migration && assignment.setups.contains(&Setup::NewProtocol) => {}
             (Some(_), _) if setup == Setup::Migration => apache::check_present_installation(job)?,
-            (Some(home), _) => {
-                let version = apache::check_kafka_4(job)?;
-                output.service.notes.push(format!("{} is Apache Kafka {version}, and its JVM starts.", home.display()));
-            }
+            (Some(_), _) => apache::check_kafka_4_for(job, &next_file, output)?,
             (None, Some(file)) => check_with_kedge(job, file)?,
             (None, None) => {}
         }
     }
     // The inventory may name another image in any run, and every new pod gets it.
     if assignment.host.service.has_images() && assignment.setups.contains(&Setup::Apache4) {
-        let file = file.unwrap_or_else(|| latest_file(&assignment.files_dir()));
-        output.java = java_needs(job, &file)?;
+        output.java = java_needs(job, &next_file)?;
     }
     Ok(())
 }

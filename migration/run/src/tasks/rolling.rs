@@ -97,8 +97,7 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
         }
         Change::Move { to: Target::Apache4 } => {
             check::review_for_apache_4(&new.file, output)?;
-            let (home, version) = (job.assignment.host.kafka_4_home.display(), apache::check_kafka_4(job)?);
-            output.service.notes.push(format!("{home} is Apache Kafka {version}, and its JVM starts."));
+            apache::check_kafka_4_for(job, &new.path, output)?;
         }
         Change::Move { to: Target::Kedge } => {
             check::check_options(job, false, output)?;

@@ -49,6 +49,12 @@ fn assert_mistakes_stop_no_broker(cluster: &Hooked) {
             "log.message.format.version=9.9",
             "would not start with its settings: log.message.format",
         ),
+        // Apache Kafka 4 has removed this class.
+        (
+            "server 2.properties",
+            "listener.name.unused.sasl.login.class=kafka.zk.KafkaZkClient",
+            "kafka 4 cannot load the plugin",
+        ),
         ("plan/broker-1-upgrade.properties", "inter.broker.protocol.version=3.9", "Write the plan again"),
     ] {
         let before = cluster.append(file, line);

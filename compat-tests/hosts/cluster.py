@@ -39,6 +39,7 @@ def create(is_secured, start_brokers=None):
     for host in HOSTS:
         succeed(HERE / "install_system.sh", host.name)
         succeed(HERE / "install_kafka.sh", host.name, "/opt/kafka", "2.8.2")
+        succeed(HERE / "install_kafka.sh", host.name, "/opt/kafka-3.9", "3.9.2")
         succeed(HERE / "install_kafka.sh", host.name, "/opt/kafka-4", "4.4.0")
     succeed(HERE / "install_units.sh")
     for host in HOSTS:

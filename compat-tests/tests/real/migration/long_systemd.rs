@@ -51,3 +51,8 @@ fn docker_containers_are_replaced() {
 fn a_cluster_on_the_last_release_is_upgraded_reconfigured_and_moved() {
     run_scenario("rolling");
 }
+
+#[test]
+fn a_secured_kafka_2_8_is_upgraded_and_keeps_its_brokers() {
+    run_scenario("upgrade");
+}

@@ -28,7 +28,7 @@ source scripts/lib/stages.sh
 usage() { sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' scripts/test.sh >&2; exit 2; }
 case "$#:${1:-}" in
     # Without the incremental cache, a first build is faster, and is shared with .ci/run and the demo.
-    0:) mode=short; unset KEDGE_LONG; export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}" ;;
+    0:) mode=short; unset KEDGE_LONG; export KEDGE_SHORT=1 CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}" ;;
     [12]:--changed | 1:--fast | *:--real | [12]:--long | 1:--parts | 1:--setup) mode=${1#--}; shift ;;
     *) usage ;;
 esac

@@ -213,7 +213,8 @@ setup_fast_tests() {
 
 # What the real-process tests need beyond that. One of them builds the manual.
 setup_real_tests() {
-    kedge_setup_tests && setup_tool lychee >/dev/null && setup_tool mdbook >/dev/null
+    kedge_setup_tests || return
+    if [ -z "${KEDGE_SHORT:-}" ]; then setup_tool lychee >/dev/null && setup_tool mdbook >/dev/null; fi
 }
 
 # Builds the last release, from which some chaos runs upgrade.
@@ -247,7 +248,7 @@ kedge_setup_demo() (
     setup_say "ready, cache in $KEDGE_CACHE"
 )
 
-# What the tests, the benchmarks and the compatibility matrix use.
+# What the tests, the benchmarks and the compatibility matrix use. KEDGE_SHORT=1 leaves out what no test of the short run needs.
 kedge_setup_tests() (
     local pom poms=("$KEDGE_PARTS_DIR"/*.xml)
     if [ -n "${KEDGE_LONG:-}" ]; then poms+=("$KEDGE_PARTS_DIR"/long/*.xml); fi
@@ -267,11 +268,13 @@ kedge_setup_tests() (
 
     setup_lock || exit
     setup_debian_packages "${packages[@]}" || exit
-    for pom in "${poms[@]}"; do setup_class_path "$pom" || exit; done
+    for pom in "${poms[@]}"; do
+        case "${KEDGE_SHORT:-}:${pom##*/}" in 1:apache-tests-* | 1:applications-*) continue ;; esac
+        setup_class_path "$pom" || exit
+    done
     setup_python || exit
     setup_go || exit
-    setup_image_packages || exit
-    setup_guest || exit
+    if [ -z "${KEDGE_SHORT:-}" ]; then setup_image_packages && setup_guest || exit; fi
     setup_prometheus || exit
     setup_say "ready, cache in $KEDGE_CACHE"
 )

@@ -84,7 +84,7 @@ codes! {
         "Kafka's zookeeper-security-migration tool creates an empty /migration znode when it runs without a path \
          check (KAFKA-19480).",
         "Delete the /migration znode.";
-    pub(crate) STALE_MIGRATION 103 Block, "/migration was written by another quorum",
+    pub STALE_MIGRATION 103 Block, "/migration was written by another quorum",
         "An earlier migration attempt left the znode behind, or another KRaft quorum uses it. Apache Kafka would \
          skip the copy and then erase the metadata in ZooKeeper to match its own metadata log.",
         "Make sure that no other KRaft quorum is running for this cluster, then delete the /migration znode.";
@@ -222,8 +222,8 @@ codes! {
         "A Kedge controller cannot load Java classes, so it would not apply a custom authorizer, policy or \
          principal builder to the requests that brokers forward. It does not support a control plane listener \
          either.",
-        "Remove these settings and restart the brokers. If the cluster needs them, migrate with Apache Kafka's own \
-         controllers.";
+        "Remove these settings and restart the brokers. If the cluster needs them, take the route apache, on which \
+         Apache Kafka runs the controllers.";
     pub SETTINGS_UNCOMPARED 421 Warn, "settings of Apache Kafka brokers that could not be compared",
         "Apache Kafka shows that these keys are set, but not their values. If the controllers have other values, \
          permissions change with the migration, or secrets cannot be used.",
@@ -242,8 +242,8 @@ codes! {
         "Check that your applications do not depend on them.";
     pub TIERED_STORAGE_ON_KEDGE 433 Block, "tiered storage, which Kedge brokers do not support",
         "A Kedge broker cannot read the records in remote storage.",
-        "Keep Apache Kafka on every broker: use the route apache-brokers, or the offline conversion to Apache Kafka. \
-         Do not remove the settings, because the remote records would be lost.";
+        "Keep Apache Kafka on every broker: use the route apache-brokers or apache, or the offline conversion to Apache \
+         Kafka. Do not remove the settings, because the remote records would be lost.";
     pub TIERED_TOPICS 434 Warn, "topics with tiered storage",
         "Only Apache Kafka brokers with the storage plugin can serve these topics.",
         "Keep Apache Kafka and the plugin on every broker, and check that the plugin supports Apache Kafka 4.";
@@ -302,13 +302,13 @@ codes! {
         "Continuing would lose the metadata that differs, or bring back outdated metadata.",
         "Run kedge migrate verify to list the differences. Dual-write repairs ZooKeeper automatically, so try again \
          afterwards.";
-    pub(crate) WOULD_BE_LOST 604 Block, "metadata that ZooKeeper cannot store",
+    pub WOULD_BE_LOST 604 Block, "metadata that ZooKeeper cannot store",
         "This metadata was created after the KRaft quorum took control. A rollback would lose it.",
         "Remove the metadata, or accept the loss with --accept-loss.";
     pub(crate) NO_SUCCESSOR 605 Block, "no broker can become the ZooKeeper controller",
         "A rollback needs a running broker that has its own ZooKeeper session.",
         "Start a broker.";
-    pub(crate) NOT_SWITCHED 606 Block, "brokers that have not switched to the metadata log",
+    pub NOT_SWITCHED 606 Block, "brokers that have not switched to the metadata log",
         "After the migration is finalized, these brokers would receive no leadership changes (KAFKA-20960).",
         "Restart each Apache Kafka broker in KRaft mode. A Kedge broker switches by itself. If a broker has failed \
          since the migration started, restart it, or roll back and start again with --without-broker ID.";
@@ -334,7 +334,7 @@ codes! {
          Brokers may reject its requests, and its metadata may be out of date.",
         "Restore the latest ZooKeeper data. If there is none, set /controller_epoch to the required epoch and \
          delete /controller.";
-    pub(crate) KRAFT_MODE_BROKER 613 Block, "brokers that run in KRaft mode",
+    pub KRAFT_MODE_BROKER 613 Block, "brokers that run in KRaft mode",
         "A broker with process.roles=broker cannot follow a ZooKeeper controller. After a rollback, it would keep \
          acting on outdated partition leadership.",
         "Restart these brokers one at a time with the properties file that they had before KRaft mode, on Kedge or \

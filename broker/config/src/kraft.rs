@@ -21,7 +21,7 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 use kedge_security::{ListenerKeys, sasl::keys::JaasSections};
 
 pub use self::{
-    controller_keys::is_needed_by_controllers,
+    controller_keys::{broker_keys, is_needed_by_controllers},
     controller_listener::{ControllerListener, LISTENER_NAMES, PROTOCOL_MAP},
     review::{PluginClass, Review, SHIPPED_CLASSES},
     zookeeper_broker::{Role, ZooKeeperBroker},
@@ -41,7 +41,8 @@ use super::{
     read::{Values, derive},
 };
 
-pub(crate) const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+/// The authorizer that keeps its ACLs in the metadata log.
+pub const STANDARD_AUTHORIZER: &str = "org.apache.kafka.metadata.authorizer.StandardAuthorizer";
 const OAUTH_PACKAGE: &str = "org.apache.kafka.common.security.oauthbearer";
 const MECHANISMS: &str = "sasl.enabled.mechanisms";
 const VOTERS: &str = "controller.quorum.voters";

@@ -24,13 +24,15 @@
 //! - [`mirror`]: [`ZooKeeperMirror`], the KRaft controller's access to ZooKeeper during a migration, including
 //!   dual-write.
 //! - [`identity`]: tells the node's own cluster from any other, by `/cluster/id`.
-//! - [`offline`]: the lock and the read of an offline conversion.
+//! - [`offline`]: the lock and the read of an offline conversion. [`apache_quorum`]: the rollback of a migration that
+//!   Apache Kafka's controllers run.
 //! - [`follow`]: finds the znodes that changed since they were read.
 //! - [`sealed`]: encodes and decodes the passwords in dynamic broker configs.
 //! - [`separate_acls`]: ACLs that are stored in another ensemble or chroot.
 //! - [`users`]: SCRAM users, as a tool writes them. [`security_reader`]: ACLs and users, as a KRaft controller reads
 //!   them.
 
+pub mod apache_quorum;
 pub mod client;
 mod consumer_offsets;
 mod executor;

@@ -44,7 +44,7 @@ pub struct ClusterState {
     pub holder: Holder,
 }
 
-async fn in_session<T>(
+pub(crate) async fn in_session<T>(
     connector: &dyn ZkConnector,
     work: impl AsyncFnOnce(&Arc<dyn Zk>) -> Result<T, ZkError>,
 ) -> Result<T, ZkError> {

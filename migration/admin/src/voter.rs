@@ -4,15 +4,21 @@ pub mod error;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use futures_util::future::join_all;
+use kedge_client::tool::ToolError;
 use kedge_collector::link::{Limit, Link};
 use kedge_health::facts::FailureKind;
 use kedge_metadata_state::BrokerId;
 use kedge_migration::{
+    canary,
     handover::voters::VoterFacts,
     node_api::{NodeReply, NodeRequest},
 };
 use kedge_net::{connector::SharedConnector, node_api};
-use kedge_protocol::ApiKey;
+use kedge_protocol::{
+    ApiKey, ErrorCode,
+    messages::{CreateTopicsRequest, create_topics_request::CreatableTopic},
+};
 
 use self::error::IdentifyError;
 
@@ -47,6 +53,39 @@ pub async fn identify(connector: &SharedConnector, address: &str) -> Result<Answ
             .map_err(|_| no_answer(format!("{address}: no answer within {VOTER_TIMEOUT:?}")))?,
         Err(error) => Err(no_answer(error)),
     }
+}
+
+/// The leader of a quorum of Apache Kafka.
+pub struct ApacheLeader {
+    pub node_id: BrokerId,
+    pub address: String,
+    /// It runs with `zookeeper.metadata.migration.enable`.
+    pub is_migrating: bool,
+}
+
+/// None if none of these controllers answers as the leader.
+pub async fn apache_leader(connector: &SharedConnector, addresses: &[String]) -> Option<ApacheLeader> {
+    let ask = async |address: &String| {
+        let mut link = Link::open(connector, address, VOTER_LIMIT).await.ok()?;
+        let node_id = link.describe_quorum().await.ok()?.leader_id;
+        Some(ApacheLeader { node_id, address: address.clone(), is_migrating: link.served().zk_migration_ready })
+    };
+    join_all(addresses.iter().map(ask)).await.into_iter().flatten().next()
+}
+
+/// Whether a broker in migration mode forwards requests to a quorum, or is the controller. It only validates a new topic.
+pub async fn has_controller(connector: &SharedConnector, address: &str) -> Result<bool, ToolError> {
+    let topic = CreatableTopic {
+        name: canary::TOPIC.to_owned(),
+        num_partitions: 1,
+        replication_factor: 1,
+        ..Default::default()
+    };
+    let request =
+        CreateTopicsRequest { topics: vec![topic], timeout_ms: VOTER_TIMEOUT.as_millis() as i32, validate_only: true };
+    let mut link = Link::open(connector, address, VOTER_LIMIT).await.map_err(ToolError::new)?;
+    let response = link.call(&request).await.map_err(ToolError::new)?;
+    Ok(response.topics.iter().all(|topic| topic.error_code != ErrorCode::NOT_CONTROLLER.0))
 }
 
 async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, IdentifyError> {

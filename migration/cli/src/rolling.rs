@@ -8,7 +8,10 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{ArgGroup, Args, Subcommand};
+use clap::{
+    ArgGroup, Args, Subcommand, ValueEnum as _,
+    builder::{PossibleValuesParser, TypedValueParser},
+};
 use kedge_admin::{logins::LoginArgs, places::Places};
 use kedge_client::{
     servers,
@@ -170,10 +173,16 @@ pub struct MoveArgs {
     #[command(flatten)]
     run: DirArgs,
     /// What the nodes run at the end.
-    #[arg(long, value_name = "PROGRAM", value_enum)]
+    #[arg(long, value_name = "PROGRAM", value_parser = move_targets())]
     to: Target,
     #[command(flatten)]
     steps: StepOptions,
+}
+
+/// No node is moved to Apache Kafka 3.
+fn move_targets() -> impl TypedValueParser<Value = Target> {
+    let values = [Target::Apache4, Target::Kedge].iter().filter_map(Target::to_possible_value);
+    PossibleValuesParser::new(values).try_map(|name| Target::from_str(&name, false))
 }
 
 impl ConfigureArgs {

@@ -22,7 +22,10 @@ use kedge_migration::{
     verify,
 };
 use kedge_net::node_api::KEDGE_VERSION;
-use kedge_security::ListenerKeys;
+use kedge_security::{
+    ListenerKeys,
+    password_encoder::{PasswordEncoder, is_encoded},
+};
 use kedge_tree_reader::{MigrationSummary, RawNode, RawTree, ReadOptions, Summary, TopicSummary, summarize};
 pub use kedge_zookeeper::Ensemble;
 use kedge_zookeeper::{
@@ -127,7 +130,7 @@ pub async fn read_consumers(ensemble: &Ensemble, time_limit: Duration) -> Result
 /// No server of `connect` answers, or why the last pass failed.
 pub async fn read_brokers(ensemble: &Ensemble, time_limit: Duration) -> Result<Summary, InspectError> {
     probe(ensemble).await?;
-    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster", "/controller"], time_limit).await
+    read_roots(&ensemble.clone().into(), &[BROKER_IDS, "/cluster", "/controller", "/migration"], time_limit).await
 }
 
 /// The znodes that [`read_summary`] decodes, as they are and with their Stats. It sends no write, not even one that must fail.
@@ -294,6 +297,50 @@ pub async fn server_versions(ensemble: &Ensemble) -> BTreeMap<String, Option<[u1
         versions.insert(server.to_owned(), version.flatten());
     }
     versions
+}
+
+/// Whether a KRaft quorum has `/controller`, and how far its migration has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum QuorumHold {
+    /// A broker has it, or nobody.
+    None {
+        /// That broker.
+        controller_id: Option<BrokerId>,
+    },
+    /// `/migration` does not record a complete copy.
+    Copying {
+        /// The controller that has claimed it last.
+        node_id: BrokerId,
+    },
+    /// Dual-write has begun.
+    Copied {
+        /// The controller that has claimed it last.
+        node_id: BrokerId,
+    },
+}
+
+impl QuorumHold {
+    /// The result of [`read_brokers`] is enough.
+    pub fn of(summary: &Summary) -> QuorumHold {
+        let is_copied = matches!(summary.migration, MigrationSummary::Content { metadata_offset: 1.., .. });
+        match &summary.controller {
+            Some(it) if it.kraft_epoch >= 0 && is_copied => QuorumHold::Copied { node_id: it.node_id },
+            Some(it) if it.kraft_epoch >= 0 => QuorumHold::Copying { node_id: it.node_id },
+            controller => QuorumHold::None { controller_id: controller.as_ref().map(|it| it.node_id) },
+        }
+    }
+}
+
+/// As [`znode_summary`], with the passwords of broker configs decoded. One that cannot be decoded shows as a difference.
+pub fn with_passwords(summary: &Summary, encoder: &PasswordEncoder) -> verify::ZnodeSummary {
+    let mut tree = znode_summary(summary);
+    let values = tree.broker_configs.values_mut().flat_map(|config| config.values_mut());
+    for value in values.filter(|value| is_encoded(value)) {
+        if let Ok(password) = encoder.decode(value) {
+            password.reveal().clone_into(value);
+        }
+    }
+    tree
 }
 
 /// The metadata in ZooKeeper, in the form that `verify` compares.

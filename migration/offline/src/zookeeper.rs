@@ -11,7 +11,7 @@ use kedge_migration::{
 };
 use kedge_security::{
     ListenerKeys,
-    password_encoder::{PasswordEncoder, PasswordEncoderConfig, is_encoded},
+    password_encoder::{PasswordEncoder, PasswordEncoderConfig},
 };
 use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
@@ -53,10 +53,7 @@ impl SecondReader for Place {
     }
 
     fn client(&self) -> ZooKeeperClient {
-        match [&self.tree].into_iter().chain(&self.acls).any(|ensemble| ensemble.access.is_secured()) {
-            true => ZooKeeperClient::Shared,
-            false => ZooKeeperClient::Independent,
-        }
+        Place::client(self)
     }
 }
 
@@ -84,16 +81,9 @@ impl ZooKeeper {
         Ok(offline::read_metadata(&*self.connector).await.map_err(LoadError::from)?)
     }
 
-    /// The second reader's result as it is compared, with passwords decoded. One that cannot be decoded shows as a difference.
+    /// The second reader's result as it is compared.
     pub(crate) fn comparable(&self, summary: &Summary) -> ZnodeSummary {
-        let mut tree = tree::znode_summary(summary);
-        let values = tree.broker_configs.values_mut().flat_map(|config| config.values_mut());
-        for value in values.filter(|value| is_encoded(value)) {
-            if let Ok(password) = self.encoder.decode(value) {
-                password.reveal().clone_into(value);
-            }
-        }
-        tree
+        tree::with_passwords(summary, &self.encoder)
     }
 
     /// Applies one of the rules of [`lock`] to the present holder, and returns its decision once it is written.

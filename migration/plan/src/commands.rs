@@ -10,7 +10,7 @@ use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE}
 use kedge_migration::canary;
 
 pub use self::line::{CommandLine, Value};
-use crate::{operations::ClusterOperation, steps::Target};
+use crate::{operations::ClusterOperation, steps::Target, upgrade};
 
 /// The values in the commands. The runbook has shell variables for most of them.
 pub struct Commands {
@@ -63,6 +63,9 @@ impl Commands {
         let wait = new("--wait").optional("wait-timeout", self.wait_timeout.as_ref());
         let line = match operation {
             C::Rehearse => return new("migrate rehearse").and(self.zookeeper()).and(self.broker_login()),
+            C::ApachePreflight => {
+                return new("migrate apache preflight").and(self.zookeeper()).and(self.broker_login());
+            }
             C::Prepare => {
                 let port = |address: &str| host_and_port(address).map_or(0, |(_, port)| port);
                 let ports = self.list_voters(|id, address| format!("{id}:{}", port(address)));
@@ -147,6 +150,35 @@ impl Commands {
             .optional("release-version", self.release_version.as_ref())
     }
 
+    /// The arguments of Apache Kafka's `kafka-storage.sh` that do the same.
+    pub fn format_for_apache(&self, file: &Value) -> CommandLine {
+        CommandLine::new("format --ignore-formatted")
+            .option("cluster-id", &self.cluster_id)
+            .option("config", file)
+            .option("release-version", &Value::text(upgrade::RELEASE))
+    }
+
+    // The next four run on the host of the Apache Kafka controller that has this properties file.
+
+    pub fn prepare_controller(&self, file: &Value) -> CommandLine {
+        CommandLine::new("migrate apache prepare").option("from", file).and(self.execute())
+    }
+
+    /// With a `proof` file, it is the check before the finalization.
+    pub fn verify_log(&self, file: &Value, proof: Option<&Value>) -> CommandLine {
+        let line = CommandLine::new("migrate apache verify").option("from", file);
+        line.words(if proof.is_some() { "--before-finalize" } else { "" }).optional("out", proof)
+    }
+
+    pub fn release(&self, file: &Value, is_preview: bool) -> CommandLine {
+        let line = CommandLine::new("migrate apache release").option("from", file);
+        if is_preview { line } else { line.and(self.execute()) }
+    }
+
+    pub fn read_facts(&self, file: &Value) -> CommandLine {
+        CommandLine::new("migrate apache facts").option("from", file)
+    }
+
     /// Writes a backup to `dir`, from the directory of the voter that has this properties file.
     pub fn back_up_voter(&self, file: &Value, dir: &Value) -> CommandLine {
         CommandLine::new("metadata-quorum").and(self.backup(dir, UPGRADE_BACKUP_PREFIX)).option("config", file)
@@ -168,11 +200,16 @@ impl Commands {
         node.command("migrate offline cancel").and(self.execute())
     }
 
-    // Only the runbook has the next six commands. A run calls their code directly, or gets the same result in another way.
+    // Only the runbook has the next seven commands. A run calls their code directly, or gets the same result in another way.
 
     pub(crate) fn convert_file(&self, from: &Value, to: &Value) -> CommandLine {
         let line = CommandLine::new("migrate config").and(self.quorum());
         line.option("from", from).option("write", to).and(self.logins())
+    }
+
+    /// `facts` has the output of [`Self::read_facts`].
+    pub(crate) fn convert_file_with(&self, facts: &Value, from: &Value, to: &Value) -> CommandLine {
+        CommandLine::new("migrate config").option("facts", facts).option("from", from).option("write", to)
     }
 
     /// After the finalization, only this command refuses to write a file that Apache Kafka 4 would reject.

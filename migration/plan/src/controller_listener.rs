@@ -38,6 +38,7 @@ pub fn choose(cluster: &Cluster, route: Route) -> (ControllerListener, Credentia
 /// Whether settings must be added to a broker's properties file on this route.
 pub fn needs_additions(listener: &ControllerListener, credentials: Credentials, broker: &Broker, route: Route) -> bool {
     match route {
+        Route::Apache => true,
         Route::ApacheBrokers if broker.apache_release.is_some() => true,
         // A running Kedge broker is sent the voters, but no credentials.
         Route::ApacheBrokers | Route::Kedge => listener.is_secured(),

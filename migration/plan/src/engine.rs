@@ -34,8 +34,8 @@
 //! Paths are relative to `migration/plan/src`. The compiler finds the exhaustive matches, but not those marked with an
 //! asterisk, which have a default.
 //!
-//! 1. **Declare** it in `steps.rs`: a [`StepName`] with its `title`, and its place in `Steps::live`, `handover` or
-//!    `offline`\*. Decide on its `approval`\*, `is_irreversible`\*, `is_check`\* and `phases`\*. The name is stored in
+//! 1. **Declare** it in `steps.rs`: a [`StepName`] with its `title`, and its place in `Steps::live`, `handover`,
+//!    `apache` or `offline`\*. Decide on its `approval`\*, `is_irreversible`\*, `is_check`\* and `phases`\*. The name is stored in
 //!    `plan.json` and in the journal, and is a value of `--until` and `--approve`, so it can never change. An existing
 //!    `plan.json` keeps the steps with which it was written.
 //! 2. **Decide** what it does in `operations.rs`\*. A step that restarts nodes needs only a
@@ -80,7 +80,7 @@ use kedge_metadata_state::{BrokerId, history::CanaryTotals};
 
 use crate::{
     next::{Next, Observation},
-    operations::{self, Operation},
+    operations::{self, ApacheOperation, Operation},
     procedure::Procedure,
     state::{Direction, Entry, Fact, Progress, is_finished, recorded_progress},
     steps::{Phase, Setup, Step, StepName},
@@ -220,16 +220,17 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
             }
             self.check_nothing_is_reverted(&observed, step, &next)?;
             if self.current_step != Some(step.name) {
-                let approval = step.name.approval().filter(|_| self.needs_approval(&observed, step));
-                if approval.is_some_and(|approval| !self.world.approves(step.name, approval)) {
-                    return Ok(Outcome::NeedsApproval(step.name));
+                let asked = observed.step_to_approve(step).filter(|_| self.options.direction == Direction::Forward);
+                let approval = asked.and_then(|asked| Some((asked.name, asked.approval()?)));
+                if let Some((name, _)) = approval.filter(|(name, approval)| !self.world.approves(*name, *approval)) {
+                    return Ok(Outcome::NeedsApproval(name));
                 }
                 if self.current_step.replace(step.name).is_none() {
                     self.record(step.name, Fact::RunBegan { user: self.world.user() })?;
                 }
                 self.world.emit(Event::Step { step: step.name, direction: self.options.direction });
-                if approval.is_some() {
-                    self.record(step.name, Fact::Approved)?;
+                if let Some((name, _)) = approval {
+                    self.record(name, Fact::Approved)?;
                     // The answer may have taken hours.
                     continue;
                 }
@@ -243,9 +244,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         if self.options.direction == Direction::Back && self.procedure.rolling.is_none() {
             self.record_finalization(observed)?;
         }
-        // The canary creates a topic. A rehearsal must change nothing, and the last step deletes that topic.
-        let has_canary =
-            !self.procedure.is_offline() && !matches!(step.name, StepName::Rehearse | StepName::RemoveLeftovers);
+        // The canary creates a topic. The first check must change nothing, and the last step deletes that topic.
+        let has_canary = !self.procedure.is_offline()
+            && !matches!(step.name, StepName::Rehearse | StepName::Preflight | StepName::RemoveLeftovers);
         if has_canary {
             self.check_canary(step)?;
         }
@@ -274,7 +275,8 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     fn run_operations(&mut self, observed: &Observation<'_>, step: &Step) -> Result<(), Failure> {
         let direction = self.options.direction;
         let operations = operations::of_step(step, direction, observed.cluster);
-        operations.before.into_iter().try_for_each(|operation| self.execute(operation))?;
+        let checked = operations.before.into_iter().try_for_each(|operation| self.execute(operation));
+        checked.map_err(|failure| self.after_refusal(observed, step, failure))?;
         if (step.name, direction) == (StepName::Adopt, Direction::Back) {
             // Cancelling the last adopted node also cancels the export.
             self.record(StepName::Export, Fact::Began)?;
@@ -285,14 +287,25 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         self.record(step.name, Fact::Completed)
     }
 
-    fn is_wanted(&self, observed: &Observation<'_>, step: &Step) -> bool {
-        observed.is_within(step, self.options.direction, self.options.until)
+    /// If ZooKeeper cannot have the cluster back, Apache Kafka's stopped controllers are the only ones that can lead it.
+    fn after_refusal(&mut self, observed: &Observation<'_>, step: &Step, failure: Failure) -> Failure {
+        let is_without_controller = (step.name, self.options.direction)
+            == (StepName::FormatControllers, Direction::Back)
+            && observed.cluster.is_some_and(|cluster| cluster.phase > Phase::ZooKeeper);
+        let Some(start) = self.procedure.step(StepName::StartControllers).filter(|_| is_without_controller) else {
+            return failure;
+        };
+        match self.restart(observed, start, Setup::Migration, &start.nodes) {
+            Ok(()) => Failure::Failed(format!(
+                "{failure}\nThe controllers run again, and the cluster stays with them. After their start, Apache Kafka writes \
+                 all metadata to ZooKeeper again, so the next attempt may succeed."
+            )),
+            Err(other) => other.about(&format!("{failure}\nThe cluster has no controller, and their start has failed")),
+        }
     }
 
-    fn needs_approval(&self, observed: &Observation<'_>, step: &Step) -> bool {
-        let has_begun = observed.progress(step) > Progress::NotBegun;
-        // An upgrade that has begun may have been refused, or may have raised only some features.
-        self.options.direction == Direction::Forward && (!has_begun || step.name == StepName::UpgradeFeatures)
+    fn is_wanted(&self, observed: &Observation<'_>, step: &Step) -> bool {
+        observed.is_within(step, self.options.direction, self.options.until)
     }
 
     /// A run does nothing twice, so that it never fights with an operator or with configuration management.
@@ -330,9 +343,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     /// check before each restart.
     fn check_all_nodes_run(&self, observed: &Observation<'_>, next: &Next<'_>) -> Result<(), Failure> {
         let is_finishing = matches!(next, Next::Restart { step, nodes, .. } if nodes.iter().any(|id| observed.nodes[id].is_unfinished_in(step.name)));
-        match observed.down_nodes().first() {
+        match observed.down_nodes().into_iter().find(|id| !observed.nodes[id].is_restarting) {
             Some(id) if self.options.direction == Direction::Forward && !is_finishing => {
-                Err(not_running(self.procedure, *id))
+                Err(not_running(self.procedure, id))
             }
             _ => Ok(()),
         }
@@ -359,8 +372,8 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
                 || !step.name.is_irreversible()
                 || observed.progress(step) == Progress::NotBegun
         };
-        let wanted =
-            self.procedure.steps.iter().rev().take_while(is_reachable).filter(|step| self.is_wanted(observed, step));
+        let steps = self.procedure.steps_in_order(Direction::Back);
+        let wanted = steps.into_iter().take_while(is_reachable).filter(|step| self.is_wanted(observed, step));
         let restarts: usize = wanted.map(|step| observed.restarts_left(step, self.options.direction)).sum();
         let mut total_ms: u64 = 0;
         let mut count: u64 = 0;
@@ -379,7 +392,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     }
 
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
-        self.wait(CHECK_TIMEOUT, |world| world.execute(operation))
+        // The copy takes as long as the cluster is large.
+        let waits_for_copy = operation == Operation::Apache(ApacheOperation::AwaitCopy);
+        self.wait(if waits_for_copy { self.options.timeout } else { CHECK_TIMEOUT }, |world| world.execute(operation))
     }
 
     /// Repeats an attempt while it fails with [`Failure::NotYet`], for at most `limit` and [`Options::timeout`].

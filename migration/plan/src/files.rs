@@ -4,6 +4,7 @@
 //! None of them contains a secret. Through Kafka's `FileConfigProvider`, they refer to a broker's own file, and to the file with the
 //! generated password.
 
+mod apache_controllers;
 mod writer;
 
 use std::collections::BTreeMap;
@@ -63,7 +64,7 @@ pub struct Files {
 
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "brokers do not tell their security settings, and the controllers need them; pass --from with a broker's properties file"
+    "brokers do not tell their security and plugin settings, and the controllers need them; pass --from with a broker's properties file"
 )]
 pub struct NeedsBrokerFile;
 
@@ -98,7 +99,7 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
         if files.texts.values().any(|text| writer::refers_to_broker_file(text)) {
             files.to_do.push(format!(
                 "The controllers' files refer to `{}` for secrets and keystore paths. Copy that file from broker {} to the same \
-                 path on each controller's host, readable only by the user that runs Kedge, and adjust the paths in the copy.",
+                 path on each controller's host, readable only by the user that runs the controller, and adjust the paths in the copy.",
                 layout.broker_file(layout.first_broker()),
                 layout.first_broker()
             ));
@@ -125,6 +126,9 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
         let values = Values::from([(PASSWORD_KEY.to_owned(), inputs.login.password.reveal().to_owned())]);
         files.secret = Some(Secret::new(text("The password for the controller listener", &values)));
     }
+    if layout.route == Route::Apache {
+        files.to_do.extend(apache_controllers::to_do(&writer.source));
+    }
     files.to_do.extend(jaas_section(&writer));
     files.to_do.extend(super_user(&writer, first));
     files.to_do.extend(missing_login(layout, inputs));
@@ -136,6 +140,10 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
 
 fn needs_broker_file(layout: &Layout<'_>, inputs: &Inputs<'_>) -> bool {
     let first_id = layout.first_broker();
+    if layout.route == Route::Apache {
+        // Brokers do not report the settings of their plugins.
+        return true;
+    }
     if layout.route.has_separate_controllers() {
         let first = &layout.cluster.brokers[&first_id];
         return layout.listener.is_secured() || layout.cluster.has_secrets || is_secured(first);

@@ -139,8 +139,8 @@ impl<'a> Layout<'a> {
 
     /// Whether a node runs Apache Kafka throughout a live migration.
     pub fn keeps_apache_kafka(&self, node_id: BrokerId) -> bool {
-        self.route == Route::ApacheBrokers
-            && self.cluster.brokers.get(&node_id).is_some_and(|it| it.apache_release.is_some())
+        let is_apache_broker = self.cluster.brokers.get(&node_id).is_some_and(|it| it.apache_release.is_some());
+        self.route == Route::Apache || (self.route == Route::ApacheBrokers && is_apache_broker)
     }
 
     /// The [lines](upgrade::additions) that a node gets with a new version of Apache Kafka. There are none if it keeps its version.

@@ -27,7 +27,8 @@ const CONTROLLER_METRICS: &str = "In KRaft mode, only the voters have the contro
     silent unless you scrape every voter.";
 const ADMIN_PORT: &str = "By default, Kedge serves `/metrics` only on the loopback address, because its admin port has no TLS and no \
     authentication (docs/http.md). A voter with the jmx_exporter agent in its `KAFKA_OPTS` can be scraped on that agent's port instead.";
-const APACHE_4: &str = "Apache Kafka 4 has no `/metrics` endpoint, so each voter then needs an agent or remote JMX.";
+const APACHE_KAFKA: &str =
+    "Apache Kafka has no `/metrics` endpoint, so each voter that runs it needs an agent or remote JMX.";
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Monitoring {
@@ -56,7 +57,7 @@ pub struct ScrapeTarget {
 }
 
 fn has_kedge_voters(route: Route, target: Target) -> bool {
-    route != Route::Offline || target != Target::Apache4
+    route != Route::Apache && (route != Route::Offline || target != Target::Apache4)
 }
 
 impl Monitoring {
@@ -68,7 +69,7 @@ impl Monitoring {
             brokers_become_kedge.then_some(AGENTS),
             Some(CONTROLLER_METRICS),
             has_kedge_voters(route, target).then_some(ADMIN_PORT),
-            (target == Target::Apache4).then_some(APACHE_4),
+            (target != Target::Kedge).then_some(APACHE_KAFKA),
         ];
         Monitoring {
             warnings: if brokers_become_kedge { warnings(cluster) } else { Vec::new() },

@@ -1,6 +1,7 @@
 //! Chooses the next step from what is observed. Pure.
 //!
-//! Going forward, that is the first step that is not complete. Going back, it is the last one that has begun.
+//! Going forward, that is the first step that is not complete. Going back, it is the first one that has begun, in
+//! [that order](Procedure::steps_in_order).
 
 use kedge_metadata_state::BrokerId;
 
@@ -96,19 +97,30 @@ impl<'a> Observation<'a> {
         self.cluster.is_some_and(|cluster| cluster.released_voter == Some(id))
     }
 
-    /// The step whose restart was interrupted.
+    /// The first step whose restart was interrupted.
     pub fn interrupted_step(&self) -> Option<&'a Step> {
-        let intent = self.nodes.values().find(|node| node.is_restarting)?.intent?;
-        self.procedure.steps.iter().find(|step| step.name == intent.step)
+        let restarting = || self.nodes.values().filter(|node| node.is_restarting).filter_map(|node| node.intent);
+        self.procedure.steps.iter().find(|step| restarting().any(|intent| intent.step == step.name))
+    }
+
+    /// The step whose approval `step` needs before it goes forward, if it needs one.
+    pub fn step_to_approve(&self, step: &'a Step) -> Option<&'a Step> {
+        let has_begun = |step: &Step| self.progress(step) > Progress::NotBegun;
+        match step.name {
+            // After a rollback that has left the brokers in migration mode, the start of the controllers begins the copy.
+            StepName::FormatControllers => self.procedure.step(StepName::LastBroker).filter(|last| has_begun(last)),
+            // An upgrade that has begun may have been refused, or may have raised only some features.
+            StepName::UpgradeFeatures => Some(step),
+            _ => (!has_begun(step)).then_some(step),
+        }
     }
 
     /// Whether a run with `--back` that ends with the step `until` gives this node its original setup, or that of a complete upgrade.
     pub fn returns_to_original(&self, id: BrokerId, until: Option<StepName>) -> bool {
-        let wanted = &self.procedure.steps[until.and_then(|step| self.procedure.position(step)).unwrap_or(0)..];
-        let mut reached = wanted
-            .iter()
-            .rev()
-            .take_while(|step| !step.name.is_irreversible() || self.progress(step) == Progress::NotBegun);
+        let mut reached = self.procedure.steps_in_order(Direction::Back).into_iter().take_while(|step| {
+            self.is_within(step, Direction::Back, until)
+                && (!step.name.is_irreversible() || self.progress(step) == Progress::NotBegun)
+        });
         let is_return = |to: Setup| matches!(to, Setup::Original | Setup::NewProtocol) && to < self.nodes[&id].setup();
         reached.any(|step| step.nodes.contains(&id) && step.restart.is_some_and(|it| is_return(it.back_to)))
     }
@@ -128,16 +140,20 @@ impl<'a> Observation<'a> {
 
     /// An interrupted restart comes before anything else, because a node may be down.
     pub fn next(&self, direction: Direction) -> Next<'a> {
-        let steps = &self.procedure.steps;
-        let last_begun = steps.iter().rfind(|step| self.progress(step) > Progress::NotBegun);
-        let (step, direction) = match (self.interrupted_step(), direction) {
+        let due = self.procedure.steps_in_order(direction).into_iter().find(|step| match direction {
+            Direction::Forward => self.progress(step) < Progress::Complete,
+            Direction::Back => self.progress(step) > Progress::NotBegun,
+        });
+        // A broker in migration mode cannot catch up while Apache Kafka's controllers hold ZooKeeper and do not work.
+        let quorum_is_due = self.procedure.has_apache_controllers()
+            && due.is_some_and(|step| {
+                step.name.is_of_quorum() && (step.name, direction) != (StepName::Compare, Direction::Forward)
+            });
+        let interrupted = self.interrupted_step().filter(|step| !(quorum_is_due && step.name.enters_migration_mode()));
+        let (step, direction) = match (interrupted, direction) {
             // A reverted node was being restored, and the later steps rely on it.
-            (Some(step), Direction::Back) if Some(step) != last_begun => (Some(step), Direction::Forward),
-            (Some(step), _) => (Some(step), direction),
-            (None, Direction::Forward) => {
-                (steps.iter().find(|step| self.progress(step) < Progress::Complete), direction)
-            }
-            (None, Direction::Back) => (last_begun, direction),
+            (Some(step), Direction::Back) if Some(step) != due => (Some(step), Direction::Forward),
+            (step, _) => (step.or(due), direction),
         };
         let Some(step) = step else { return Next::End };
         let is_taken_back = self.cluster.is_some_and(|cluster| cluster.phase == Phase::Final);
@@ -188,11 +204,9 @@ impl<'a> Observation<'a> {
 
     /// Whether a step lies within `until`, the last one to carry out or to take back.
     pub fn is_within(&self, step: &Step, direction: Direction, until: Option<StepName>) -> bool {
-        let position = self.procedure.position(step.name);
-        until.is_none_or(|until| match direction {
-            Direction::Forward => position <= self.procedure.position(until),
-            Direction::Back => position >= self.procedure.position(until),
-        })
+        let steps = self.procedure.steps_in_order(direction);
+        let position = |name| steps.iter().position(|it| it.name == name);
+        until.is_none_or(|until| position(step.name) <= position(until))
     }
 
     /// The nodes from which a step chooses its next restart. None are left when it is done in this direction.
@@ -244,14 +258,18 @@ impl<'a> Observation<'a> {
             pending.retain(is_urgent);
             return pending;
         }
-        if restart.pace == Pace::Remaining && direction == Direction::Back && pending.len() > 1 {
-            // The step before this one takes the last node back.
+        let leaves_one =
+            restart.pace == Pace::RemainingButOne || (restart.pace, direction) == (Pace::Remaining, Direction::Back);
+        if leaves_one && pending.len() > 1 {
+            // Another step restarts the last node.
             pending.pop();
         }
         let shared_rack = |id: &BrokerId| {
             let node = &self.procedure.nodes[id];
             node.rack.as_ref().filter(|_| {
-                restart.pace != Pace::One && node.voter_address.is_none() && !self.is_active_controller(*id)
+                !matches!(restart.pace, Pace::One | Pace::Last)
+                    && node.voter_address.is_none()
+                    && !self.is_active_controller(*id)
             })
         };
         let first = pending[0];

@@ -5,7 +5,8 @@
 use kedge_metadata_state::BrokerId;
 
 use crate::{
-    state::{ClusterStatus, Direction},
+    procedure::Procedure,
+    state::{ClusterStatus, Direction, Intent},
     steps::{Phase, Setup, Step, StepName},
 };
 
@@ -13,10 +14,25 @@ use crate::{
 pub enum Operation {
     Cluster(ClusterOperation),
     Host(BrokerId, HostOperation),
+    Apache(ApacheOperation),
     /// Waits until every broker has returned to ZooKeeper.
     AwaitRollback,
     /// Deletes the canary topic, and Kedge's dynamic configs that no node reads any more.
     RemoveLeftovers,
+}
+
+/// Work on the hosts of Apache Kafka's controllers, which have their metadata log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ApacheOperation {
+    /// Waits until the copy is complete and the brokers follow the quorum, and compares.
+    AwaitCopy,
+    Verify,
+    /// Compares, and checks that every broker runs in KRaft mode.
+    CheckFinalization,
+    /// Succeeds if a majority of the stopped controllers' logs equals ZooKeeper.
+    PreviewRelease,
+    /// Gives the cluster back to ZooKeeper on that condition, and sets all logs aside.
+    Release,
 }
 
 /// A `kedge` command on the machine of the run.
@@ -26,6 +42,7 @@ pub enum ClusterOperation {
     Prepare,
     Dismiss,
     Preflight,
+    ApachePreflight,
     MonitorOn,
     MonitorOff,
     Start,
@@ -50,8 +67,11 @@ pub enum HostOperation {
     WriteUpgradeFile,
     WriteProtocolFile,
     WriteMigrationFile,
+    WriteKraft3File,
     WriteKraftFile,
     WriteSelfContainedFile,
+    /// Sets a log aside that ZooKeeper does not refer to.
+    PrepareController,
     Format,
     CheckOffline,
     Export,
@@ -74,6 +94,7 @@ pub struct Operations {
 }
 
 pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>) -> Operations {
+    use ApacheOperation as A;
     use ClusterOperation as C;
     use HostOperation as H;
     let cluster = |operations: &[C]| -> Vec<Operation> { operations.iter().copied().map(Operation::Cluster).collect() };
@@ -85,6 +106,14 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
         (Direction::Forward, StepName::CheckCluster, _) => (cluster(&[C::CheckApache4]), vec![]),
         (Direction::Forward, StepName::WriteFiles, _) => (vec![], hosts(&[H::Stage])),
         (Direction::Forward, StepName::Rehearse, _) => (cluster(&[C::Rehearse]), vec![]),
+        (Direction::Forward, StepName::Preflight, _) => (cluster(&[C::ApachePreflight]), vec![]),
+        (Direction::Forward, StepName::FormatControllers, _) => {
+            (cluster(&[C::ApachePreflight]), hosts(&[H::WriteMigrationFile, H::PrepareController, H::Format]))
+        }
+        (Direction::Forward, StepName::Compare, _) => (vec![Operation::Apache(A::AwaitCopy)], vec![]),
+        (Direction::Back, StepName::FormatControllers, _) => {
+            (vec![Operation::Apache(A::PreviewRelease)], vec![Operation::Apache(A::Release), Operation::AwaitRollback])
+        }
         (Direction::Forward, StepName::Prepare, _) => (vec![], cluster(&[C::Prepare])),
         (Direction::Forward, StepName::Migrate, Some(Phase::ZooKeeper)) => {
             (cluster(&[C::Preflight]), cluster(&[C::MonitorOn, C::Start, C::Verify]))
@@ -129,16 +158,38 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
     Operations { before, changes }
 }
 
+/// What comes before the stop of a node. `is_first` says that no node has this intent yet, and that this one is not restarting.
+pub fn before_restart(procedure: &Procedure, id: BrokerId, intent: Intent, is_first: bool) -> Vec<Operation> {
+    let Intent { step, setup } = intent;
+    let files = files_of(step, setup).iter().map(|operation| Operation::Host(id, *operation));
+    let check = match (step, setup) {
+        _ if !procedure.has_apache_controllers() => None,
+        (StepName::StartControllers, _) => return Vec::new(),
+        (StepName::LastBroker, Setup::Migration) if is_first => {
+            Some(Operation::Cluster(ClusterOperation::ApachePreflight))
+        }
+        // In migration mode, a broker reads the topics' configs from ZooKeeper. With wrong ones, it could delete records.
+        (StepName::KraftBrokers, Setup::Migration) => Some(Operation::Apache(ApacheOperation::Verify)),
+        // From its first restart on, any election can finalize.
+        (StepName::Finalize, _) if is_first => Some(Operation::Apache(ApacheOperation::CheckFinalization)),
+        _ => None,
+    };
+    files.chain(check).collect()
+}
+
 /// What a node needs before a step gives it this setup.
-pub fn before_restart(step: StepName, setup: Setup) -> &'static [HostOperation] {
+fn files_of(step: StepName, setup: Setup) -> &'static [HostOperation] {
     match (step, setup) {
+        (StepName::KraftBrokers | StepName::Finalize, Setup::Apache3) => &[HostOperation::WriteKraft3File],
         (_, Setup::Upgraded) => &[HostOperation::WriteUpgradeFile],
         (StepName::RaiseProtocol, Setup::NewProtocol) => &[HostOperation::WriteProtocolFile],
         (StepName::StartControllers, Setup::Migration) => &[HostOperation::WriteMigrationFile, HostOperation::Format],
-        (StepName::FirstBroker | StepName::OtherBrokers, Setup::Migration) => &[HostOperation::WriteMigrationFile],
+        (_, Setup::Migration) if step.enters_migration_mode() => &[HostOperation::WriteMigrationFile],
         // A broker's settings end with its container, and may have changed since they were checked.
         (StepName::StopBrokers, Setup::Stopped) => &[HostOperation::WriteMigrationFile],
-        (StepName::KraftBrokers, Setup::Apache4) => &[HostOperation::WriteKraftFile],
+        (StepName::KraftBrokers | StepName::FirstKafka4 | StepName::OtherKafka4, Setup::Apache4) => {
+            &[HostOperation::WriteKraftFile]
+        }
         (StepName::CleanUp, Setup::SelfContained) => {
             &[HostOperation::WriteMigrationFile, HostOperation::WriteSelfContainedFile]
         }

@@ -11,6 +11,7 @@ use crate::{
     layout::{Layout, Paths},
     rolling::{Change, Rolling},
     routes::Route,
+    state::Direction,
     steps::{self, FAULT_TOLERANT_VOTERS, Setup, Step, StepName, Target},
     upgrade,
 };
@@ -85,7 +86,7 @@ impl Node {
             apache_release: broker.and_then(|broker| broker.apache_release).map(|Release(major, minor)| (major, minor)),
             keeps_apache_kafka: layout.keeps_apache_kafka(id),
             upgrade_lines: layout.upgrade_lines(id),
-            dynamic_plugins: (broker.filter(|_| layout.upgrade.is_some()))
+            dynamic_plugins: (broker.filter(|_| layout.upgrade.is_some() || layout.route == Route::Apache))
                 .map(|broker| upgrade::dynamic_plugins(&broker.settings))
                 .unwrap_or_default(),
             broker_file: layout.broker_file(source_id),
@@ -114,7 +115,8 @@ impl Procedure {
         let cluster = layout.cluster;
         let steps = steps::steps(layout);
         let node_ids = cluster.brokers.keys().chain(layout.voters.keys());
-        let restarts_only_voter = steps.iter().any(|step| step.name == StepName::OnlyVoter);
+        let restarts_only_voter = steps.iter().any(|step| step.name == StepName::OnlyVoter)
+            || (layout.route == Route::Apache && layout.voters.len() < FAULT_TOLERANT_VOTERS);
         Procedure {
             format: FORMAT,
             id,
@@ -161,6 +163,11 @@ impl Procedure {
         self.rolling.as_ref().is_some_and(|rolling| matches!(rolling.change, Change::Move { .. }))
     }
 
+    /// See [`Rolling::upgrades_apache_3`].
+    pub fn upgrades_apache_3(&self) -> bool {
+        self.rolling.as_ref().is_some_and(Rolling::upgrades_apache_3)
+    }
+
     /// Such as `route combined`, or the command of a rolling operation.
     pub fn purpose(&self) -> String {
         match (&self.rolling, self.route) {
@@ -190,6 +197,32 @@ impl Procedure {
 
     pub fn position(&self, name: StepName) -> Option<usize> {
         self.steps.iter().position(|step| step.name == name)
+    }
+
+    pub fn step(&self, name: StepName) -> Option<&Step> {
+        self.steps.iter().find(|step| step.name == name)
+    }
+
+    /// The steps in the order in which they are carried out, or taken back.
+    ///
+    /// Apache Kafka's controllers go before any broker leaves migration mode. Such a broker could not follow them, and its registration
+    /// would stay in their log, so that a later run could begin the copy without it.
+    pub fn steps_in_order(&self, direction: Direction) -> Vec<&Step> {
+        let mut steps: Vec<&Step> = self.steps.iter().collect();
+        if direction == Direction::Back {
+            steps.reverse();
+            if self.has_apache_controllers() {
+                let of_copy = |step: &&Step| step.name.is_of_quorum() || step.name.enters_migration_mode();
+                let (start, count) = (steps.iter().position(of_copy), steps.iter().copied().filter(of_copy).count());
+                steps[start.unwrap_or_default()..][..count].sort_by_key(|step| step.name.enters_migration_mode());
+            }
+        }
+        steps
+    }
+
+    /// Whether it is a migration that Apache Kafka's own controllers run.
+    pub fn has_apache_controllers(&self) -> bool {
+        self.route == Some(Route::Apache)
     }
 
     pub fn node_ids(&self) -> Vec<BrokerId> {
@@ -222,6 +255,7 @@ impl Procedure {
             (Setup::Upgraded, _) => format!("Apache Kafka {} with the old protocol", upgrade::RELEASE),
             (Setup::NewProtocol, _) => format!("Apache Kafka {}", upgrade::RELEASE),
             (Setup::Migration, _) if node.keeps_apache_kafka => "Apache Kafka in migration mode".to_owned(),
+            (Setup::Apache3, _) => format!("Apache Kafka {} in KRaft mode", upgrade::RELEASE),
             (Setup::Apache4, _) => "Apache Kafka 4".to_owned(),
             (Setup::SelfContained, _) => self.program(id, self.setup_before_clean_up(id)),
             _ => "Kedge".to_owned(),

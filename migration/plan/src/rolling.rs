@@ -180,6 +180,10 @@ impl Program {
         matches!(self, Program::Kedge(_))
     }
 
+    pub fn is_apache_3(&self) -> bool {
+        matches!(self, Program::ApacheKafka(Some((3, _))))
+    }
+
     fn is_too_old(&self) -> bool {
         let Program::Kedge(version) = self else { return false };
         let mut numbers = version.split('.').map(str::parse::<u32>);
@@ -196,8 +200,8 @@ impl fmt::Display for Change {
                 set.iter().try_for_each(|key| write!(formatter, " --set {key}=..."))?;
                 unset.iter().try_for_each(|key| write!(formatter, " --unset {key}"))?;
             }
-            Change::Move { to: Target::Apache4 } => formatter.write_str(" --to apache-4")?,
             Change::Move { to: Target::Kedge } => formatter.write_str(" --to kedge")?,
+            Change::Move { .. } => formatter.write_str(" --to apache-4")?,
             Change::Restart { .. } | Change::Upgrade => {}
         }
         let nodes: Vec<String> = self.chosen_nodes().map(ToString::to_string).collect();
@@ -242,6 +246,13 @@ impl Change {
 }
 
 impl Rolling {
+    /// Whether it is a move to Apache Kafka 4 of a cluster that has no Kedge node, but some with Apache Kafka 3.
+    pub fn upgrades_apache_3(&self) -> bool {
+        self.change == (Change::Move { to: Target::Apache4 })
+            && !self.programs.values().any(Program::is_kedge)
+            && self.programs.values().any(Program::is_apache_3)
+    }
+
     /// What a node runs in this setup, for messages.
     pub(crate) fn program(&self, id: BrokerId, setup: Setup) -> String {
         match (&self.change, setup, self.programs.get(&id)) {
@@ -425,9 +436,17 @@ fn add_move(
             steps.add(StepName::CheckCluster, &[]);
             steps.add(StepName::WriteFiles, nodes);
             steps.replace_kedge(&brokers, &voters, SETUPS);
+        } else if rolling.upgrades_apache_3() {
+            let old = rolling.programs.iter().filter(|(_, program)| program.is_apache_3());
+            let old: Vec<BrokerId> = old.map(|(id, _)| *id).collect();
+            steps.add(StepName::WriteFiles, &old);
+            steps.upgrade_to_4(&old, SETUPS);
         }
-        // Apache Kafka 3 brokers stay as they are, and cannot run at the new levels.
-        let is_ready = |program: &Program| !matches!(program, Program::ApacheKafka(None | Some((..4, _))));
+        // Beside Kedge nodes, Apache Kafka 3 brokers stay as they are. They cannot run at the new levels.
+        let is_ready = |program: &Program| match program {
+            Program::ApacheKafka(None | Some((..4, _))) => program.is_apache_3() && rolling.upgrades_apache_3(),
+            _ => true,
+        };
         if !cluster.status.has_new_features && rolling.programs.values().all(is_ready) {
             steps.add(StepName::UpgradeFeatures, &all_voters[..1]);
         }

@@ -14,7 +14,7 @@ use kedge_report::{exit_code::Exit, format::thousands, view::counted};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    cluster::Cluster,
+    cluster::{Broker, Cluster},
     controller_listener,
     layout::Layout,
     monitoring::{self, Monitoring},
@@ -24,12 +24,18 @@ use super::{
 
 /// Up to this many brokers, three more machines for the controllers are out of proportion.
 const SMALL_CLUSTER: usize = 5;
+const ONLY_FOR_APACHE_4: [Code; 3] =
+    [codes::FILE_PLUGIN_CLASSES, codes::FILE_OAUTH_REQUIREMENTS, codes::FILE_REJECTED_VALUES];
+/// Apache Kafka's controllers copy the ACLs only from `zookeeper.connect`.
+const ACL_PLACE: &str = "authorizer.zookeeper.url";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub enum Route {
     /// Keep the Apache Kafka brokers, with separate Kedge controllers.
     ApacheBrokers,
+    /// Run Apache Kafka 3.9 on the brokers and on separate controllers, with your plugins.
+    Apache,
     /// Replace the brokers with Kedge, and run the controllers on them.
     Combined,
     /// Replace the brokers with Kedge, with separate controllers.
@@ -44,25 +50,41 @@ impl Route {
     }
 
     pub fn has_separate_controllers(self) -> bool {
-        matches!(self, Route::ApacheBrokers | Route::Kedge)
+        matches!(self, Route::ApacheBrokers | Route::Apache | Route::Kedge)
+    }
+
+    /// Whether the Apache Kafka brokers keep running Apache Kafka during a live migration.
+    pub fn keeps_apache_brokers(self) -> bool {
+        matches!(self, Route::ApacheBrokers | Route::Apache)
+    }
+
+    /// Many plugins do not support Apache Kafka 4.
+    fn default_target(self) -> Target {
+        if self == Route::Apache { Target::Apache3 } else { Target::Apache4 }
     }
 
     /// What the brokers need before they can migrate on this route.
     pub(crate) fn upgrade(self, cluster: &Cluster) -> Option<Upgrade> {
-        Upgrade::needed_by(cluster).filter(|_| self == Route::ApacheBrokers)
+        match self {
+            Route::ApacheBrokers => Upgrade::needed_by(cluster),
+            Route::Apache => Upgrade::needed_by_apache_controllers(cluster),
+            Route::Combined | Route::Kedge | Route::Offline => None,
+        }
     }
 
     /// Whether a problem that preflight reports before the first step still matters on this route.
     fn is_affected_by(self, code: Code) -> bool {
         match code {
-            codes::TOPIC_WITHOUT_ID | codes::BROKER_NOT_ARMED | codes::BROKER_NOT_KEDGE => false,
+            codes::BROKER_NOT_ARMED | codes::BROKER_NOT_KEDGE => false,
+            codes::TOPIC_WITHOUT_ID => self == Route::Apache,
             codes::APACHE_BROKER_UNFIT
             | codes::SETTINGS_UNCOMPARED
             | codes::ZOOKEEPER_TOO_OLD
-            | codes::UPGRADE_TOPIC_CONFIGS => self == Route::ApacheBrokers,
-            codes::BROKER_ID_INVALID | codes::UNSUPPORTED_SETTINGS => self != Route::Offline,
+            | codes::UPGRADE_TOPIC_CONFIGS => self.keeps_apache_brokers(),
+            codes::BROKER_ID_INVALID => self != Route::Offline,
+            codes::UNSUPPORTED_SETTINGS => !matches!(self, Route::Apache | Route::Offline),
             codes::TIERED_STORAGE_ON_KEDGE => matches!(self, Route::Combined | Route::Kedge),
-            codes::TIERED_TOPICS => matches!(self, Route::ApacheBrokers | Route::Offline),
+            codes::TIERED_TOPICS => !matches!(self, Route::Combined | Route::Kedge),
             _ => true,
         }
     }
@@ -158,17 +180,21 @@ pub struct Plan {
 
 impl Plan {
     pub fn new(cluster: &Cluster, chosen: Option<Route>) -> Plan {
-        Plan::for_target(cluster, chosen, Target::default())
+        Plan::for_target(cluster, chosen, None)
     }
 
-    pub fn for_target(cluster: &Cluster, chosen: Option<Route>, target: Target) -> Plan {
+    /// Without a `wanted` target, each route has its default.
+    pub fn for_target(cluster: &Cluster, chosen: Option<Route>, wanted: Option<Target>) -> Plan {
+        let target_of = |route: Route| wanted.unwrap_or(route.default_target());
         let routes: Vec<Comparison> =
-            Route::value_variants().iter().map(|route| compare(cluster, *route, target)).collect();
+            Route::value_variants().iter().map(|route| compare(cluster, *route, target_of(*route))).collect();
         let is_possible = |route: Route| routes.iter().any(|it| it.route == route && it.obstacles.is_empty());
         let (recommended, reason) = recommend(cluster, is_possible);
         let route = chosen.unwrap_or(recommended);
+        let target = target_of(route);
         let mut problems: Vec<ProblemView> =
             problems_of(cluster, route).iter().map(|it| problem_view(it, route)).collect();
+        problems.retain(|problem| target != Target::Apache3 || !problem.is_any_of(&ONLY_FOR_APACHE_4));
         problems.extend(dynamic_security(cluster));
         let monitoring = Monitoring::new(cluster, route, target);
         let exit_code = match Exit::of(&problems) {
@@ -222,7 +248,9 @@ fn problems_of(cluster: &Cluster, route: Route) -> Vec<Problem> {
     let mut problems = cluster.problems.clone();
     problems.retain(|problem| route.is_affected_by(problem.code));
     let upgrade = route.upgrade(cluster);
-    problems.retain(|problem| problem.code != codes::APACHE_BROKER_UNFIT || upgrade.is_none());
+    // With the new protocol version, the controller also assigns the missing topic IDs.
+    let is_solved = |code| [codes::APACHE_BROKER_UNFIT, codes::TOPIC_WITHOUT_ID].contains(&code);
+    problems.retain(|problem| upgrade.is_none() || !is_solved(problem.code));
     if upgrade == Some(Upgrade::ProgramAndProtocol) {
         problems.extend(upgrade::zookeeper_problems(&cluster.zookeeper_versions));
         problems.sort_by_key(|problem| problem.code);
@@ -278,7 +306,7 @@ fn problem_view(problem: &Problem, route: Route) -> ProblemView {
 fn recommend(cluster: &Cluster, is_possible: impl Fn(Route) -> bool) -> (Route, &'static str) {
     let is_apache = cluster.brokers.values().all(|broker| broker.apache_release.is_some());
     let size = cluster.brokers.len() + cluster.down_brokers.len();
-    if is_apache && size == 1 {
+    if is_apache && size == 1 && is_possible(Route::Offline) {
         (Route::Offline, "A single broker is unavailable during any restart, and this route needs only one.")
     } else if is_possible(Route::ApacheBrokers) && Upgrade::needed_by(cluster).is_none() {
         (Route::ApacheBrokers, "It can be rolled back, and your records never leave Apache Kafka.")
@@ -288,6 +316,8 @@ fn recommend(cluster: &Cluster, is_possible: impl Fn(Route) -> bool) -> (Route, 
         (Route::Kedge, "It can be rolled back, and a cluster of this size should have separate controllers.")
     } else if is_possible(Route::ApacheBrokers) {
         (Route::ApacheBrokers, "Kedge cannot replace these brokers, and this route needs no downtime.")
+    } else if is_possible(Route::Apache) {
+        (Route::Apache, "Only Apache Kafka's controllers can run your plugins, and this route needs no downtime.")
     } else {
         (Route::Offline, "The live routes are not possible until their obstacles are removed.")
     }
@@ -333,6 +363,21 @@ fn compare(cluster: &Cluster, route: Route, target: Target) -> Comparison {
             "kedge migrate rollback. A broker in KRaft mode must restart again first. After you finalize, \
              kedge migrate undo comes first.",
         ),
+        Route::Apache => (
+            match route.upgrade(cluster) {
+                None => "Apache Kafka 3.9 also runs the controllers, with your plugins. Kedge serves nothing.",
+                Some(Upgrade::Protocol) => {
+                    "First raise the brokers' inter.broker.protocol.version. Apache Kafka 3.9 also runs the \
+                     controllers, with your plugins. Kedge serves nothing."
+                }
+                Some(Upgrade::ProgramAndProtocol) => {
+                    "First upgrade the brokers to Apache Kafka 3.9, which also runs the controllers, with your \
+                     plugins. Kedge serves nothing."
+                }
+            },
+            apache * (2 + route.upgrade(cluster).map_or(0, Upgrade::restarts)),
+            "kedge migrate run --back, with up to two restarts of each broker. After you finalize, there is none.",
+        ),
         Route::Combined | Route::Kedge => (
             match route {
                 Route::Combined => "Replace the brokers with Kedge, and make up to three of them the controllers.",
@@ -358,7 +403,7 @@ fn compare(cluster: &Cluster, route: Route, target: Target) -> Comparison {
     let new_machines = if route.has_separate_controllers() { 3 } else { 0 };
     let handover_broker_restarts = match route {
         Route::ApacheBrokers => cluster.brokers.len() - apache,
-        Route::Combined | Route::Kedge => cluster.brokers.len(),
+        Route::Apache | Route::Combined | Route::Kedge => cluster.brokers.len(),
         Route::Offline => 0,
     };
     Comparison {
@@ -371,12 +416,25 @@ fn compare(cluster: &Cluster, route: Route, target: Target) -> Comparison {
         downtime: Downtime { partitions, replaces_only_voter: false },
         way_back,
         old_version_lost_at: old_version_lost_at(cluster, route, target),
-        obstacles: obstacles(cluster, route),
+        obstacles: wrong_target(route, target).map_or_else(|| obstacles(cluster, route), |it| vec![it.to_owned()]),
+    }
+}
+
+fn wrong_target(route: Route, target: Target) -> Option<&'static str> {
+    match (route, target) {
+        (Route::Apache, Target::Kedge) => Some("no node runs Kedge on this route, so it cannot end there"),
+        (Route::Apache, _) | (_, Target::Apache4 | Target::Kedge) => None,
+        (_, Target::Apache3) => Some("only the route apache ends on Apache Kafka 3.9"),
     }
 }
 
 fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
-    if route == Route::ApacheBrokers {
+    let moves_acls =
+        |broker: &Broker| broker.settings.hidden.contains(ACL_PLACE) || broker.settings.get(ACL_PLACE).is_some();
+    if route == Route::Apache && cluster.brokers.values().any(moves_acls) {
+        return vec![format!("the brokers set {ACL_PLACE}, and Apache Kafka's controllers would not copy those ACLs")];
+    }
+    if route.keeps_apache_brokers() {
         if cluster.brokers.values().all(|broker| broker.apache_release.is_none()) {
             return vec!["no broker runs Apache Kafka".to_owned()];
         }
@@ -395,7 +453,7 @@ fn obstacles(cluster: &Cluster, route: Route) -> Vec<String> {
     let refusals = cluster.refusals.iter().filter(|refusal| match route {
         Route::ApacheBrokers => refusal.concerns_controllers,
         Route::Combined | Route::Kedge => true,
-        Route::Offline => false,
+        Route::Apache | Route::Offline => false,
     });
     problems.chain(refusals.map(|refusal| refusal.text.clone())).collect()
 }

@@ -1,11 +1,13 @@
 //! The runbook of a plan, in Markdown. Pure.
 //!
 //! It walks the steps of a run, forward and then back, and prints the [operations] of each. `operation` has the text of one operation,
-//! `restart` that of a node's restart, and `prose` what is said about a step. `tests` compares the result with what the engine does.
+//! `restart` that of a node's restart, and `prose` what is said about a step. `apache_quorum` has what only the route `apache` needs.
+//! `tests` compares the result with what the engine does.
 //!
 //! The code blocks have the marks that `kedge_harness::page` describes, so that a test can follow them. Markdown viewers do not show the
 //! marks.
 
+mod apache_quorum;
 mod monitoring;
 mod operation;
 mod preface;
@@ -27,7 +29,7 @@ use crate::{
     procedure::Procedure,
     routes::{Plan, Route},
     state::{ClusterStatus, Direction},
-    steps::{Setup, Step, StepName},
+    steps::{Setup, Step, StepName, Target},
 };
 
 struct Runbook<'a> {
@@ -43,6 +45,8 @@ struct Runbook<'a> {
     current_node: Option<BrokerId>,
     /// The nodes whose migration file an earlier step has written.
     written: BTreeSet<BrokerId>,
+    /// The last step for which the facts have been read from a controller's log.
+    step_with_facts: Option<StepName>,
 }
 
 /// The commands with the variables that the runbook's first code block sets.
@@ -83,6 +87,7 @@ pub fn runbook(layout: &Layout<'_>, plan: &Plan, files: &Files) -> String {
         condition: String::new(),
         current_node: None,
         written: BTreeSet::new(),
+        step_with_facts: None,
     };
     book.introduction(plan);
     book.preparations(plan);
@@ -107,6 +112,9 @@ fn operations_of(step: &Step, direction: Direction) -> Vec<Operation> {
 fn phase(step: StepName, direction: Direction) -> &'static str {
     use StepName as S;
     let (forward, back) = match step {
+        S::Preflight => ("upgrade-brokers", ""),
+        S::FormatControllers => ("prepare", "restore"),
+        S::LastBroker | S::Compare => ("migrate", "restore"),
         S::Rehearse | S::StartControllers | S::FirstBroker | S::OtherBrokers | S::Prepare | S::CheckBrokers => {
             ("prepare", "restore")
         }
@@ -115,9 +123,14 @@ fn phase(step: StepName, direction: Direction) -> &'static str {
         S::Migrate | S::StopBrokers | S::Export | S::Adopt => ("migrate", "back"),
         S::KraftBrokers => ("kraft", "leave-kraft"),
         S::Finalize | S::StartKraft => ("finish", ""),
-        S::ConvertFiles | S::ReplaceBrokers | S::OnlyVoter | S::FirstVoter | S::Handover | S::OtherVoters => {
-            ("handover", "take-back")
-        }
+        S::ConvertFiles
+        | S::ReplaceBrokers
+        | S::OnlyVoter
+        | S::FirstVoter
+        | S::Handover
+        | S::OtherVoters
+        | S::FirstKafka4
+        | S::OtherKafka4 => ("handover", "take-back"),
         S::UpgradeFeatures => ("upgrade", ""),
         S::CleanUp | S::RemoveLeftovers => ("clean-up", ""),
         S::CheckCluster
@@ -149,7 +162,8 @@ impl Runbook<'_> {
     fn rollback(&mut self, steps: &[Step]) {
         let (end, steps) = steps.split_last().expect("no part of a split is empty");
         let has_commands = |step: &&Step| step.restart.is_some() || !operations_of(step, Direction::Back).is_empty();
-        for (index, step) in steps.iter().rev().filter(has_commands).enumerate() {
+        let in_order = self.procedure.steps_in_order(Direction::Back).into_iter().filter(|step| steps.contains(step));
+        for (index, step) in in_order.filter(has_commands).enumerate() {
             if index == 0 {
                 self.introduce_rollback(end);
             }
@@ -170,6 +184,9 @@ impl Runbook<'_> {
             (Setup::Upgraded, _) => Value::Text(layout.sibling_file(id, "upgrade")),
             (Setup::NewProtocol, _) => Value::Text(layout.sibling_file(id, "protocol")),
             (Setup::Migration, true) => Value::Text(layout.migration_file(id)),
+            (Setup::SelfContained, _) if layout.target == Target::Apache3 => self.file(id, Setup::Apache3),
+            (Setup::Apache3, true) => Value::Text(layout.sibling_file(id, "kraft-3")),
+            (Setup::Apache3, false) => plan_file(&format!("controller-{id}-kraft-3.properties")),
             (_, true) => Value::Text(layout.sibling_file(id, "kraft")),
             // The offline route derives a controller's file from that of the first broker.
             (Setup::Migration, false) if layout.route == Route::Offline => self.file(layout.first_broker(), setup),

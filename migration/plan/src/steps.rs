@@ -21,6 +21,10 @@ pub enum Target {
     #[value(name = "apache-4")]
     #[serde(rename = "apache-4")]
     Apache4,
+    /// Every node ends on Apache Kafka 3.9 in KRaft mode. Only the route apache has this target.
+    #[value(name = "apache-3")]
+    #[serde(rename = "apache-3")]
+    Apache3,
     /// The Kedge nodes stay on Kedge.
     #[serde(rename = "kedge")]
     Kedge,
@@ -39,11 +43,14 @@ pub enum Setup {
     Upgraded,
     /// Apache Kafka 3.9, with its own protocol version.
     NewProtocol,
-    /// Kedge, or the broker's version of Apache Kafka, with the settings for the migration.
+    /// Kedge or Apache Kafka 3, with the settings for the migration.
     Migration,
     /// Kedge with the file for KRaft mode.
     KedgeKraft,
-    /// Apache Kafka 4 with that file.
+    /// Apache Kafka 3.9 with such a file.
+    #[serde(rename = "apache-3")]
+    Apache3,
+    /// Apache Kafka 4 with such a file.
     #[serde(rename = "apache-4")]
     Apache4,
     /// The node's last program, with a file that refers to no earlier one, in a service that does not need ZooKeeper.
@@ -72,12 +79,16 @@ pub enum Phase {
 #[serde(rename_all = "kebab-case")]
 pub enum StepName {
     Rehearse,
+    Preflight,
     FirstUpgrade,
     OtherUpgrades,
     RaiseProtocol,
+    FormatControllers,
     StartControllers,
     FirstBroker,
     OtherBrokers,
+    LastBroker,
+    Compare,
     Prepare,
     Migrate,
     KraftBrokers,
@@ -88,6 +99,12 @@ pub enum StepName {
     FirstVoter,
     Handover,
     OtherVoters,
+    #[value(name = "first-kafka-4")]
+    #[serde(rename = "first-kafka-4")]
+    FirstKafka4,
+    #[value(name = "other-kafka-4")]
+    #[serde(rename = "other-kafka-4")]
+    OtherKafka4,
     UpgradeFeatures,
     CheckBrokers,
     StopBrokers,
@@ -121,7 +138,7 @@ pub enum Pace {
     One,
     /// Those that an earlier step with [`Pace::One`] has left, one at a time.
     Remaining,
-    /// The same, except for the active controller.
+    /// The same, except for one, which is the active controller if that is among them.
     RemainingButOne,
     /// The one that an earlier step with [`Pace::RemainingButOne`] has left.
     Last,
@@ -161,6 +178,12 @@ impl StepName {
     pub fn title(self) -> &'static str {
         match self {
             StepName::Rehearse => "Rehearse",
+            StepName::Preflight => "Check the cluster",
+            StepName::FormatControllers => "Format the controllers",
+            StepName::LastBroker => "Restart the last broker, which begins the copy",
+            StepName::Compare => "Compare the copy with ZooKeeper",
+            StepName::FirstKafka4 => "Upgrade the first node to Apache Kafka 4",
+            StepName::OtherKafka4 => "Upgrade the other nodes",
             StepName::FirstUpgrade => "Upgrade the first broker to Apache Kafka 3.9",
             StepName::OtherUpgrades => "Upgrade the other brokers",
             StepName::RaiseProtocol => "Raise the protocol version",
@@ -219,29 +242,19 @@ impl StepName {
         }
     }
 
-    pub fn approval(self) -> Option<Approval> {
-        let reason = match self {
-            StepName::OtherUpgrades | StepName::OtherBrokers => "Watch the first broker until you trust it.",
-            StepName::RaiseProtocol => "Afterwards, you cannot return to an Apache Kafka version older than 3.9.",
-            StepName::OtherNodes => "Watch the first node until you trust it.",
-            StepName::PassiveVoters => "Watch the first Kedge voter until you trust it. Next, Kedge takes the quorum.",
-            StepName::KraftBrokers => {
-                "Watch the new controllers until you trust them. Apache Kafka 4 rejects clients older than Kafka 2.1."
-            }
-            StepName::StopBrokers => "The downtime begins here. Stop the producers first.",
-            StepName::Export => "Back up the log directories of every broker now.",
-            StepName::Finalize => "Afterwards, you cannot return to an Apache Kafka version older than 3.7.",
-            StepName::UpgradeFeatures => "Afterwards, you cannot return to Kedge.",
-            StepName::StartKraft => "Afterwards, only a backup leads back to ZooKeeper.",
-            StepName::CleanUp => "Every node restarts once more. Afterwards, --back changes nothing.",
-            _ => return None,
-        };
-        Some(Approval { is_irreversible: self.is_irreversible(), reason })
+    /// Whether it formats or starts the controllers, or compares their copy.
+    pub(crate) fn is_of_quorum(self) -> bool {
+        matches!(self, StepName::FormatControllers | StepName::StartControllers | StepName::Compare)
+    }
+
+    /// Whether it restarts brokers for the migration.
+    pub(crate) fn enters_migration_mode(self) -> bool {
+        matches!(self, StepName::FirstBroker | StepName::OtherBrokers | StepName::LastBroker)
     }
 
     /// Whether it leaves the cluster as it is.
     pub fn is_check(self) -> bool {
-        matches!(self, StepName::Rehearse | StepName::CheckBrokers | StepName::CheckCluster)
+        matches!(self, StepName::Rehearse | StepName::Preflight | StepName::CheckBrokers | StepName::CheckCluster)
     }
 
     /// Whether `kedge migrate run --back` ends at this step.
@@ -251,6 +264,36 @@ impl StepName {
             self,
             S::RaiseProtocol | S::Finalize | S::UpgradeFeatures | S::StartKraft | S::CleanUp | S::RemoveLeftovers
         )
+    }
+}
+
+impl Step {
+    pub fn approval(&self) -> Option<Approval> {
+        use StepName as S;
+        let stays_on_3 = self.restart.is_some_and(|restart| restart.to == Setup::Apache3);
+        let reason = match self.name {
+            S::OtherUpgrades | S::OtherBrokers => "Watch the first broker until you trust it.",
+            S::RaiseProtocol => "Afterwards, you cannot return to an Apache Kafka version older than 3.9.",
+            S::LastBroker => {
+                "Apache Kafka then copies the metadata by itself. During the copy, no leader can be elected."
+            }
+            S::OtherNodes | S::OtherKafka4 => "Watch the first node until you trust it.",
+            S::PassiveVoters => "Watch the first Kedge voter until you trust it. Next, Kedge takes the quorum.",
+            S::KraftBrokers if stays_on_3 => "Watch the new controllers until you trust them.",
+            S::KraftBrokers => {
+                "Watch the new controllers until you trust them. Apache Kafka 4 rejects clients older than Kafka 2.1."
+            }
+            S::FirstKafka4 => "Apache Kafka 4 rejects clients older than Kafka 2.1, and your plugins must support it.",
+            S::StopBrokers => "The downtime begins here. Stop the producers first.",
+            S::Export => "Back up the log directories of every broker now.",
+            S::Finalize if stays_on_3 => "Afterwards, you cannot return to ZooKeeper.",
+            S::Finalize => "Afterwards, you cannot return to an Apache Kafka version older than 3.7.",
+            S::UpgradeFeatures => "Afterwards, you cannot return to Kedge or to Apache Kafka 3.",
+            S::StartKraft => "Afterwards, only a backup leads back to ZooKeeper.",
+            S::CleanUp => "Every node restarts once more. Afterwards, --back changes nothing.",
+            _ => return None,
+        };
+        Some(Approval { is_irreversible: self.name.is_irreversible(), reason })
     }
 }
 
@@ -285,7 +328,7 @@ impl Steps {
         match layout.route {
             Route::Kedge => self.restart(StepName::StartControllers, &controllers, setups, Pace::Together),
             Route::Combined => self.add(StepName::Prepare, &[]),
-            Route::ApacheBrokers | Route::Offline => {}
+            Route::ApacheBrokers | Route::Apache | Route::Offline => {}
         }
         self.add(StepName::Migrate, &[]);
         let kept: Vec<BrokerId> = brokers.keys().copied().filter(|id| layout.keeps_apache_kafka(*id)).collect();
@@ -294,6 +337,37 @@ impl Steps {
         if layout.target == Target::Apache4 {
             self.handover(layout);
         }
+    }
+
+    /// Apache Kafka's own procedure. It begins the copy once every broker has registered, and finalizes once a controller without the
+    /// migration's settings is elected.
+    fn apache(&mut self, layout: &Layout<'_>) {
+        let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().collect();
+        let controllers = layout.separate_controllers();
+        self.add(StepName::Preflight, &[]);
+        let of_brokers = (self.upgrade(&brokers, layout.upgrade), Setup::Migration);
+        self.add(StepName::FormatControllers, &controllers);
+        self.restart(StepName::StartControllers, &controllers, (Setup::Original, Setup::Migration), Pace::Together);
+        if brokers.len() > 1 {
+            self.restart(StepName::FirstBroker, &brokers, of_brokers, Pace::One);
+        }
+        if brokers.len() > 2 {
+            self.restart(StepName::OtherBrokers, &brokers, of_brokers, Pace::RemainingButOne);
+        }
+        self.restart(StepName::LastBroker, &brokers, of_brokers, Pace::Last);
+        self.add(StepName::Compare, &[]);
+        self.restart(StepName::KraftBrokers, &brokers, (Setup::Migration, Setup::Apache3), Pace::Rolling);
+        self.restart(StepName::Finalize, &controllers, (Setup::Migration, Setup::Apache3), Pace::Rolling);
+        if layout.target == Target::Apache4 {
+            self.upgrade_to_4(&[brokers, controllers.clone()].concat(), (Setup::Apache3, Setup::Apache4));
+            self.add(StepName::UpgradeFeatures, &controllers[..1]);
+        }
+    }
+
+    /// For nodes that run Apache Kafka 3 in KRaft mode.
+    pub(crate) fn upgrade_to_4(&mut self, nodes: &[BrokerId], setups: (Setup, Setup)) {
+        self.restart(StepName::FirstKafka4, nodes, setups, Pace::One);
+        self.restart(StepName::OtherKafka4, nodes, setups, Pace::Remaining);
     }
 
     /// Returns the setup that the brokers have afterwards.
@@ -341,7 +415,7 @@ impl Steps {
         let brokers: Vec<BrokerId> = layout.cluster.brokers.keys().copied().collect();
         let nodes = [brokers.clone(), layout.separate_controllers()].concat();
         let last = match layout.target {
-            Target::Apache4 => Setup::Apache4,
+            Target::Apache4 | Target::Apache3 => Setup::Apache4,
             Target::Kedge => Setup::KedgeKraft,
         };
         self.add(StepName::CheckBrokers, &brokers);
@@ -356,6 +430,7 @@ pub fn steps(layout: &Layout<'_>) -> Vec<Step> {
     let mut steps = Steps::default();
     match layout.route {
         Route::Offline => steps.offline(layout),
+        Route::Apache => steps.apache(layout),
         _ => steps.live(layout),
     }
     steps.0

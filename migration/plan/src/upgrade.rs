@@ -1,4 +1,4 @@
-//! The upgrade of Apache Kafka brokers to 3.9, with which the route `apache-brokers` begins if they cannot migrate as they are. Pure.
+//! The upgrade of Apache Kafka brokers to 3.9, with which the routes `apache-brokers` and `apache` begin if they need it. Pure.
 //!
 //! # Why the old version can run again until the last step
 //!
@@ -75,6 +75,15 @@ impl Upgrade {
             true => Upgrade::Protocol,
             false => Upgrade::ProgramAndProtocol,
         })
+    }
+
+    /// None if all run 3.9 with its protocol version. Apache Kafka's controllers register only brokers that have their own version.
+    pub(crate) fn needed_by_apache_controllers(cluster: &Cluster) -> Option<Upgrade> {
+        let protocol = |broker: &Broker| broker.settings.get(PROTOCOL)?.parse::<Release>().ok();
+        match cluster.brokers.values().all(|broker| broker.apache_release == Some(RELEASE)) {
+            true => cluster.brokers.values().any(|it| protocol(it) != Some(RELEASE)).then_some(Upgrade::Protocol),
+            false => Some(Upgrade::ProgramAndProtocol),
+        }
     }
 
     /// Those of each broker.

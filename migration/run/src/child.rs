@@ -21,6 +21,7 @@ pub(crate) enum Input {
     KeptOpen(Bytes),
 }
 
+#[derive(serde::Serialize, serde::Deserialize)]
 pub struct Output {
     /// None after a signal.
     pub code: Option<i32>,

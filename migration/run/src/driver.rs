@@ -3,8 +3,9 @@
 //! `hosts` opens the hosts, `cluster` asks the nodes, `commands` completes the plan's command lines, and `canary` writes test records.
 //! `evidence` precedes an approval, `outage` a failure, and `ending` has the last step. `rolling` chooses a rolling
 //! operation, with the [`topology`] of the cluster. `retention` keeps a restart from deleting records, and `upgrade`
-//! has the checks before an upgrade of Apache Kafka.
+//! has the checks before an upgrade of Apache Kafka. `apache_quorum` reads the logs of Apache Kafka's own controllers.
 
+mod apache_quorum;
 mod canary;
 mod cluster;
 mod commands;
@@ -192,6 +193,11 @@ impl<'a> Driver<'a> {
         if !self.is_going_back() {
             self.check_before_upgrade(&observed)?;
         }
+        if self.procedure.upgrades_apache_3()
+            && self.hosts.assignments().values().any(|it| it.host.service.has_images())
+        {
+            return Err(failed("Apache Kafka 3 is upgraded only on hosts. In containers, change the image yourself."));
+        }
         self.check_hosts(&observed)?;
         if self.procedure.is_move() && self.procedure.target == Target::Kedge {
             self.check_move_to_kedge(&observed)?;
@@ -294,6 +300,10 @@ impl<'a> Driver<'a> {
 
     fn execute_in_cluster(&mut self, operation: ClusterOperation) -> Result<(), Failure> {
         use ClusterOperation as C;
+        // Apache Kafka has begun the copy without the last broker, or a rollback was given up.
+        if operation == C::ApachePreflight && self.cluster(false)?.phase > Phase::ZooKeeper {
+            return Ok(());
+        }
         let line = commands::current(self.settings, self.procedure).of_cluster(operation);
         let needs_codes = matches!(operation, C::Preflight | C::CheckApache4 | C::Start);
         let words = if needs_codes { line.words("--json") } else { line }.arguments();
@@ -308,7 +318,7 @@ impl<'a> Driver<'a> {
         let has_problem = |code| output.problems().into_iter().flatten().any(|problem| problem.is(code));
         let failure = format!("{name} has failed:\n{text}");
         match (operation, output.code) {
-            (C::Rehearse | C::Preflight | C::Verify | C::CheckApache4, Some(0)) => {
+            (C::Rehearse | C::Preflight | C::ApachePreflight | C::Verify | C::CheckApache4, Some(0)) => {
                 // The standard error has only the progress.
                 let text = if output.problems().is_some() { text } else { output.stdout.clone() };
                 let text = if text.trim().is_empty() { "No problem was found.".to_owned() } else { text };
@@ -316,13 +326,13 @@ impl<'a> Driver<'a> {
             }
             (_, Some(0)) => {}
             // Before Kafka 2.2, and for a partition that lags, the controller's periodic rebalancing has to do it.
-            (C::ElectPreferredLeaders, _) | (C::Rehearse | C::Preflight | C::CheckApache4, Some(2)) => {
-                self.warn(&name, text)
-            }
+            (C::ElectPreferredLeaders, _)
+            | (C::Rehearse | C::Preflight | C::ApachePreflight | C::CheckApache4, Some(2)) => self.warn(&name, text),
             // The code 1 of verify means a difference, which waiting must not hide.
             (C::Verify, Some(2..))
             | (
                 C::Preflight
+                | C::ApachePreflight
                 | C::PreviewRollback
                 | C::PreviewFinalize
                 | C::CheckApache4
@@ -365,10 +375,30 @@ impl<'a> Driver<'a> {
         self.task(id, Task::Kedge(words)).map(drop)
     }
 
-    fn facts_for_apache_4(&self) -> Result<ClusterFacts, Failure> {
-        let mut facts = self.runtime.block_on(self.cluster.facts())?;
+    fn facts_for_apache_4(&mut self) -> Result<ClusterFacts, Failure> {
+        let mut facts = match self.procedure.has_apache_controllers() || self.procedure.upgrades_apache_3() {
+            true => self.facts_from_log()?,
+            false => self.runtime.block_on(self.cluster.facts())?,
+        };
         facts.problems.retain(is_open);
         Ok(facts)
+    }
+
+    /// Only Kedge can recover from its backup, so there is none of a voter whose plugins Kedge cannot run.
+    fn back_up(&mut self, id: BrokerId) -> Result<(), Failure> {
+        let node = self.hosts.assignments()[&id].clone();
+        let file =
+            if self.procedure.rolling.is_some() { self.task(id, Task::NameFile)? } else { node.file(KRAFT_FILE) };
+        let may_have_plugins = self.procedure.has_apache_controllers() || self.procedure.rolling.is_some();
+        if may_have_plugins && !node.host.service.has_images() {
+            let checked = self.ask(id, ["server", "--check-config", &file].map(str::to_owned).into())?;
+            if checked.code == Some(1) {
+                self.warn("no backup of the metadata is taken, because Kedge could not use it", checked.stderr);
+                return Ok(());
+            }
+        }
+        let commands = commands::current(self.settings, self.procedure);
+        self.kedge_on(id, commands.back_up_voter(&Value::Text(file), &Value::path(node.files_dir())))
     }
 
     fn execute_on_host(&mut self, id: BrokerId, operation: HostOperation) -> Result<(), Failure> {
@@ -387,6 +417,10 @@ impl<'a> Driver<'a> {
                 self.task(id, Task::WriteMigrationFile).map(drop)
             }
             HostOperation::WriteMigrationFile => self.prepare_restart(id, Task::WriteMigrationFile),
+            HostOperation::WriteKraft3File => {
+                let facts = self.facts_from_log()?;
+                self.task(id, Task::WriteKraft3File(Box::new(facts))).map(drop)
+            }
             HostOperation::WriteKraftFile => {
                 let facts = self.facts_for_apache_4()?;
                 self.task(id, Task::WriteKraftFile(Box::new(facts))).map(drop)
@@ -396,6 +430,11 @@ impl<'a> Driver<'a> {
                 let facts = (!is_converted).then(|| self.runtime.block_on(self.cluster.facts())).transpose()?;
                 let (cluster, keeps_kedge_keys) = (facts.map(Box::new), self.may_run_kedge(id));
                 self.task(id, Task::WriteSelfContainedFile { cluster, keeps_kedge_keys }).map(drop)
+            }
+            HostOperation::PrepareController => self.kedge_on(id, commands.prepare_controller(&file(MIGRATION_FILE))),
+            HostOperation::Format if self.procedure.has_apache_controllers() => {
+                self.announce(format!("kafka-storage format, on {}", self.procedure.node_name(id)));
+                self.task(id, Task::Storage(commands.format_for_apache(&file(MIGRATION_FILE)).arguments())).map(drop)
             }
             HostOperation::Format => {
                 self.kedge_on(id, commands.format(&file(MIGRATION_FILE)).words("--ignore-formatted"))
@@ -420,11 +459,7 @@ impl<'a> Driver<'a> {
                 self.task(id, Task::DeleteConversion).map(drop)
             }
             HostOperation::Stage => self.stage(id),
-            HostOperation::BackUp => {
-                let is_rolling = self.procedure.rolling.is_some();
-                let file = if is_rolling { Value::Text(self.task(id, Task::NameFile)?) } else { file(KRAFT_FILE) };
-                self.kedge_on(id, commands.back_up_voter(&file, &Value::path(node.files_dir())))
-            }
+            HostOperation::BackUp => self.back_up(id),
             HostOperation::PreviewFeatures | HostOperation::UpgradeFeatures => {
                 let levels = self.feature_levels(id)?;
                 let is_preview = operation == HostOperation::PreviewFeatures;
@@ -523,7 +558,12 @@ impl World for Driver<'_> {
 
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
         let needs_followers = self.procedure.rolling.is_some() && !self.is_going_back();
-        self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum, needs_followers))
+        match self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum, needs_followers)) {
+            Err(failure) if has_quorum && self.procedure.has_apache_controllers() => {
+                Err(self.runtime.block_on(self.cluster.explain(failure)))
+            }
+            result => result,
+        }
     }
 
     fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure> {
@@ -537,6 +577,7 @@ impl World for Driver<'_> {
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
         match operation {
             Operation::Cluster(operation) => self.execute_in_cluster(operation),
+            Operation::Apache(operation) => self.execute_with_apache_quorum(operation),
             Operation::AwaitRollback => self.runtime.block_on(self.cluster.check_rollback_is_complete()),
             Operation::RemoveLeftovers => self.remove_leftovers(),
             Operation::Host(id, operation) => self.execute_on_host(id, operation),

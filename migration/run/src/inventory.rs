@@ -26,7 +26,7 @@ pub const BOOTSTRAP_CONTROLLERS: &str = "bootstrap.controllers";
 
 pub const CLUSTER_ID: &str = "cluster.id";
 
-const KEYS: [Key; 21] = [
+const KEYS: [Key; 23] = [
     (CLUSTER_ID, "", "The ID of the cluster."),
     (BOOTSTRAP_SERVERS, "", "The brokers through which kedge rolling finds the cluster."),
     (BOOTSTRAP_CONTROLLERS, "", "The controllers, if the brokers do not list them."),
@@ -40,13 +40,19 @@ const KEYS: [Key; 21] = [
     ("kedge.image", "", "With container: Kedge's image, of the same version as on this machine."),
     ("kafka4.image", "", "With container: an image of Apache Kafka 4."),
     ("kafka4.image.home", "/opt/kafka", "With container: the installation in that image. Confluent's have /usr."),
-    ("kafka.home", "/opt/kafka", "The Apache Kafka installation that the brokers run now."),
-    ("kafka3.home", "/opt/kafka-3.9", "Apache Kafka 3.9, which you unpack on the brokers' hosts, with your plugins."),
+    (
+        "kafka.home",
+        "/opt/kafka",
+        "The Apache Kafka installation that the brokers run now. On the route apache, the controllers get it too.",
+    ),
+    ("kafka3.home", "/opt/kafka-3.9", "Apache Kafka 3.9, which you unpack on the hosts, with your plugins."),
     ("kafka4.home", "/opt/kafka-4", "Apache Kafka 4, which you unpack on the hosts."),
     ("kafka4.java.home", "", "JAVA_HOME for Apache Kafka 4, if the service's Java is older than 17."),
     ("directory", "/var/lib/kedge-run", "Where each host keeps the new files. The nodes keep running from there."),
     ("controller.user", "kafka", "The user of the separate controllers."),
     ("controller.kafka.opts", "", "Their KAFKA_OPTS."),
+    ("controller.java.home", "", "Their JAVA_HOME, unless java is in /usr/bin or /usr/local/bin."),
+    ("controller.classpath", "", "Their CLASSPATH, if your plugins need more than the installation's libs."),
     ("host", "", "The name for ssh, with USER@ if needed. These names come from the cluster, so check them."),
 ];
 
@@ -86,13 +92,15 @@ pub struct Host {
     pub command: Vec<String>,
     pub service: Service,
     pub kedge: PathBuf,
-    /// The Apache Kafka that a broker runs in migration mode.
+    /// The Apache Kafka that a node runs in migration mode.
     pub kafka_home: PathBuf,
     pub kafka_4_home: PathBuf,
     pub kafka_4_java_home: Option<String>,
     pub directory: PathBuf,
     pub controller_user: String,
     pub controller_kafka_opts: String,
+    /// `JAVA_HOME` and `CLASSPATH` of a separate controller, if they are set.
+    pub controller_java_variables: BTreeMap<String, String>,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -109,7 +117,9 @@ pub enum InventoryError {
         "on Kubernetes, every node must be a broker that runs Apache Kafka; write the plan with --route combined or --route offline, and with voters on the brokers"
     )]
     NotForKubernetes,
-    #[error("the route apache-brokers is not available for containers; write the plan with another --route")]
+    #[error(
+        "the routes apache-brokers and apache are not available for containers; write the plan with another --route"
+    )]
     NotForDocker,
     #[error("it names no node; add a line node.ID.host=HOST for each")]
     NoNodes,
@@ -154,10 +164,12 @@ pub fn template(procedure: &Procedure) -> String {
             CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS if !is_rolling => continue,
             CLUSTER_ID | BOOTSTRAP_SERVERS | BOOTSTRAP_CONTROLLERS => bootstrap_line(key, procedure),
             "kafka.home" | "kafka3.home"
-                if procedure.route != Some(Route::ApacheBrokers) || key != home_key(procedure) =>
+                if !procedure.route.is_some_and(Route::keeps_apache_brokers) || key != home_key(procedure) =>
             {
                 continue;
             }
+            "controller.java.home" | "controller.classpath" if !procedure.has_apache_controllers() => continue,
+            _ if key.starts_with("kafka4.") && procedure.target == Target::Apache3 => continue,
             _ if key.starts_with("controller.") && !has_controllers => continue,
             "controller.kafka.opts" => property_line(key, &procedure.paths.login_options.join(" ")),
             "host" => String::new(),
@@ -312,6 +324,11 @@ impl NodeKeys<'_> {
             directory: self.path("directory")?.into(),
             controller_user: self.name("controller.user")?,
             controller_kafka_opts: self.get("controller.kafka.opts").to_owned(),
+            controller_java_variables: [("JAVA_HOME", "controller.java.home"), ("CLASSPATH", "controller.classpath")]
+                .into_iter()
+                .filter(|(_, key)| !self.get(key).is_empty())
+                .map(|(name, key)| (name.to_owned(), self.get(key).to_owned()))
+                .collect(),
         })
     }
 }

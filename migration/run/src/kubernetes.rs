@@ -83,6 +83,7 @@ fn host(workload: &Workload, pod: &str) -> Host {
         directory: workload.directory.clone(),
         controller_user: String::new(),
         controller_kafka_opts: String::new(),
+        controller_java_variables: BTreeMap::new(),
     }
 }
 

@@ -10,8 +10,8 @@ use std::{
 
 use kedge_admin::retention::Retention;
 use kedge_files::names::run::{
-    APACHE_4_SCRIPT, FILES_DIR, KEDGE_SCRIPT, MIGRATION_SCRIPT, PROTOCOL_SCRIPT, SELF_CONTAINED_SCRIPT, STOPPED_SCRIPT,
-    UPGRADE_SCRIPT,
+    APACHE_3_SCRIPT, APACHE_4_SCRIPT, FILES_DIR, KEDGE_SCRIPT, MIGRATION_SCRIPT, PROTOCOL_SCRIPT,
+    SELF_CONTAINED_SCRIPT, STOPPED_SCRIPT, UPGRADE_SCRIPT,
 };
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
@@ -21,13 +21,16 @@ use kedge_plan::{
     rolling::{Change, Program},
     routes::Route,
     state::Entry,
-    steps::Setup,
+    steps::{Setup, Target},
     world::Action,
 };
 use kedge_support::{limits::Limits, redact::Tail};
 use serde::{Deserialize, Serialize};
 
-use crate::inventory::{Host, Service};
+use crate::{
+    child,
+    inventory::{Host, Service},
+};
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// Begins each response, because a login script may write to standard output too.
@@ -59,6 +62,7 @@ pub(crate) fn script_name(setup: Setup) -> Option<&'static str> {
         Setup::NewProtocol => PROTOCOL_SCRIPT,
         Setup::Migration => MIGRATION_SCRIPT,
         Setup::KedgeKraft => KEDGE_SCRIPT,
+        Setup::Apache3 => APACHE_3_SCRIPT,
         Setup::Apache4 => APACHE_4_SCRIPT,
         Setup::SelfContained | Setup::Changed => SELF_CONTAINED_SCRIPT,
     })
@@ -118,6 +122,11 @@ impl Assignment {
     /// What the node ran when the rolling operation began.
     pub fn program(&self) -> Option<&Program> {
         self.rolling.as_ref()?.rolling.as_ref()?.programs.get(&self.node_id)
+    }
+
+    /// Whether a rolling operation upgrades the node from Apache Kafka 3 to 4.
+    pub fn leaves_apache_3(&self) -> bool {
+        self.change() == Some(&Change::Move { to: Target::Apache4 }) && self.program().is_some_and(Program::is_apache_3)
     }
 
     pub fn file(&self, name: &str) -> String {
@@ -234,6 +243,7 @@ pub enum Task {
     WriteUpgradeFile,
     WriteProtocolFile,
     WriteMigrationFile,
+    WriteKraft3File(Box<ClusterFacts>),
     WriteKraftFile(Box<ClusterFacts>),
     WriteSelfContainedFile {
         /// Only if the node's file has not been converted for KRaft mode yet.
@@ -247,6 +257,10 @@ pub enum Task {
     NameFile,
     /// Runs `kedge` with these arguments.
     Kedge(Vec<String>),
+    /// The same, but it leaves the exit code to the caller.
+    Ask(Vec<String>),
+    /// Runs `kafka-storage.sh` of Apache Kafka 3.9 with these arguments.
+    Storage(Vec<String>),
     /// Runs `kedge migrate offline cancel --json` with these arguments. It also succeeds if only other nodes are still adopted.
     CancelAdoption(Vec<String>),
     ReadBundle,
@@ -276,6 +290,8 @@ pub struct TaskOutput {
     /// That of the node's next file, from the checks before its first restart.
     pub retention: Option<Retention>,
     pub service: ServiceView,
+    /// The result of [`Task::Ask`].
+    pub answer: Option<child::Output>,
 }
 
 impl TaskOutput {

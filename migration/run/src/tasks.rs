@@ -1,6 +1,7 @@
 //! The tasks of `kedge migrate host`. This process has the user and the environment of the node's service.
 
 pub(crate) mod apache;
+mod apache_3;
 pub(crate) mod check;
 mod plugins;
 mod rolling;
@@ -19,7 +20,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kedge_admin::{kraft_properties, retention::Retention};
 use kedge_client::tool::{ToolError, in_file, read_properties};
 use kedge_config::kraft::property_line;
-use kedge_files::names::run::{BUNDLE_FILE, KRAFT_FILE, MIGRATION_FILE, SECRET_FILE};
+use kedge_files::names::run::{BUNDLE_FILE, KRAFT_3_FILE, KRAFT_FILE, MIGRATION_FILE, SECRET_FILE};
 use kedge_migration::{codes, handover::ClusterFacts, node_api::ProblemView};
 use kedge_plan::{commands, files::BROKER_PROVIDER, steps::Setup};
 use kedge_report::view;
@@ -42,7 +43,8 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
         Task::Check(options) => check::check(job, *options, output)?,
         // A file that the node already uses may have the operator's corrections.
         Task::WriteMigrationFile if job.setup >= Setup::Migration => {}
-        Task::WriteKraftFile(_) if job.setup >= Setup::KedgeKraft => {}
+        Task::WriteKraft3File(_) if job.setup >= Setup::Apache3 => {}
+        Task::WriteKraftFile(_) if job.setup >= Setup::KedgeKraft && job.setup != Setup::Apache3 => {}
         Task::WriteSelfContainedFile { .. } if job.setup == Setup::SelfContained => {}
         Task::WriteSelfContainedFile { cluster, keeps_kedge_keys } => {
             self_contained::write(job, cluster.as_deref(), *keeps_kedge_keys)?;
@@ -53,8 +55,10 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
             let based = upgrade::based_on(job, Setup::NewProtocol, &dir)?;
             output.retention = retention_of(&write_migration_file(&based, &dir)?)?;
         }
+        Task::WriteKraft3File(cluster) => apache_3::write_kraft_file(job, cluster, output)?,
         Task::WriteKraftFile(cluster) => {
-            let text = convert_for_apache_4(&dir.join(MIGRATION_FILE), cluster, output)?;
+            let name = if job.setup == Setup::Apache3 { KRAFT_3_FILE } else { MIGRATION_FILE };
+            let text = convert_for_apache_4(&dir.join(name), cluster, output)?;
             replace(&dir.join(KRAFT_FILE), text.as_bytes())?;
         }
         Task::Stage(cluster) => rolling::stage(job, cluster.as_deref(), output)?,
@@ -70,6 +74,8 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
                 _ => return Err(has_failed(words, &result.text())),
             }
         }
+        Task::Ask(words) => output.answer = Some(kedge(job, words)?),
+        Task::Storage(words) => apache_3::run_storage(job, words)?,
         Task::CancelAdoption(words) => check_cancelled(&kedge(job, words)?).map_err(|text| has_failed(words, &text))?,
         Task::ReadBundle => output.text = STANDARD.encode(fs::read(&bundle).map_err(in_file(&bundle))?),
         Task::WriteBundle(text) => replace(&bundle, &STANDARD.decode(text).map_err(ToolError::new)?)?,

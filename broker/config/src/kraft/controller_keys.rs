@@ -38,7 +38,7 @@ pub fn is_needed_by_controllers(key: &str) -> bool {
 }
 
 /// The keys that describe a broker's addresses and disks, other than `listeners` and `log.dirs`, which a controller has too.
-pub(super) fn broker_keys() -> impl Iterator<Item = &'static str> {
+pub fn broker_keys() -> impl Iterator<Item = &'static str> {
     DIRECTORY_KEYS.into_iter().filter(|key| *key != "log.dirs").chain(BROKER_KEYS)
 }
 

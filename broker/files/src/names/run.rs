@@ -18,6 +18,7 @@ names! { IN_PLAN:
     ROLLING_REPORT_PREFIX = "rolling-" in "{}N-OPERATION.html`, `{}N-OPERATION.json", "The same for a [rolling operation](rolling.md).";
     QUORUM_REPORT = "report" in "{}.html`, `{}.json", "The [quorum's report](monitoring.md#the-report), up to the finalization.";
     FINALIZE_BACKUP_PREFIX = "before-finalize-" in "{}TIME.backup", "A backup of the metadata. It contains credentials.";
+    FACTS_FILE = "facts.json" in "{}", "In the runbook of the route `apache`: the output of `kedge migrate apache facts`.";
     LEFTOVERS_FILE = "leftovers.txt" in "{}", "The files that you can remove [after the clean-up](run.md#the-clean-up).";
 }
 
@@ -27,6 +28,7 @@ names! { ON_HOST:
     UPGRADE_SCRIPT = "start-upgrade.sh" in "{}", "The same after an upgrade to Apache Kafka 3.9, with the old protocol version.";
     PROTOCOL_SCRIPT = "start-protocol.sh" in "{}", "The same with the protocol version 3.9.";
     KEDGE_SCRIPT = "start-kedge.sh" in "{}", "The same for Kedge in KRaft mode.";
+    APACHE_3_SCRIPT = "start-apache-3.sh" in "{}", "The same for Apache Kafka 3.9 in KRaft mode.";
     APACHE_4_SCRIPT = "start-apache-4.sh" in "{}", "The same for Apache Kafka 4.";
     STOPPED_SCRIPT = "start-nothing.sh" in "{}", "The same for a node that has to stay stopped.";
     SELF_CONTAINED_SCRIPT = "start.sh" in "{}", "The node's last script, from the clean-up or from a [rolling operation](rolling.md).";
@@ -54,11 +56,16 @@ names! { ON_HOST:
     MIGRATION_FILE = "migration.properties" in "files/{}",
         "A copy of the original properties file and the overrides, or of `protocol.properties`, with the plan's settings.";
     KRAFT_FILE = "kraft.properties" in "files/{}", "Its conversion for KRaft mode.";
+    KRAFT_3_FILE = "kraft-3.properties" in "files/{}",
+        "On the route `apache`: that conversion for Apache Kafka 3.9. `kraft.properties` is then made from this file.";
     SELF_CONTAINED_FILE = "server.properties" in "files/{}", "The node's last properties file, from the clean-up.";
     APACHE_4_FILE = "apache-4.properties" in "files/{}", "The node's properties file after `kedge rolling move --to apache-4`.";
     LOGS_DIR = "logs" in "files/{}/", "Apache Kafka 4's logs, if they have no other place.";
     OUTPUT_FILE = "output.log" in "files/{}", "The output of a plain process, if it has no other place.";
     BUNDLE_FILE = "cluster.bundle" in "files/{}", "On the route `offline`: the converted metadata. It contains credentials.";
+    PROOF_FILE = "proof.json" in "files/{}", "On the route `apache`, on the first controller: the last comparison before the finalization.";
+    SET_ASIDE_DIR_PREFIX = "kedge-set-aside-" in "{}TIME/",
+        "On that route, in a controller's log directory: the log of an earlier attempt. It contains credentials, and is never used again.";
     UPGRADE_BACKUP_PREFIX = "before-upgrade-" in "files/{}TIME.backup",
         "On the first voter: a backup of the metadata. It contains credentials.";
 }

@@ -3,11 +3,15 @@
 //! A Kedge node gets its file once the migration is finalized. An Apache Kafka broker needs it before that, because it must restart in
 //! KRaft mode first.
 
-use std::{io::Write, path::PathBuf};
+use std::{
+    io::Write,
+    path::{Path, PathBuf},
+};
 
 use clap::Args;
 use kedge_admin::kraft_properties::{self, ConvertedNode};
-use kedge_client::tool::ToolError;
+use kedge_client::tool::{ToolError, in_file};
+use kedge_config::{kraft::Converted, read_text};
 use kedge_metadata_state::{BrokerId, sidecar::MigrationPhase};
 use kedge_migration::{
     codes,
@@ -29,6 +33,9 @@ pub struct ConfigArgs {
     /// contain passwords.
     #[arg(long, value_name = "FILE")]
     write: Option<PathBuf>,
+    /// If Apache Kafka runs the controllers: a file with the output of kedge migrate apache facts. No controller is asked.
+    #[arg(long, value_name = "FILE", conflicts_with = "bootstrap_controller")]
+    facts: Option<PathBuf>,
 }
 
 fn is_final(status: &MigrationStatus) -> bool {
@@ -65,6 +72,9 @@ fn next_step(status: &MigrationStatus, cluster: &ClusterFacts, node_id: Option<B
 /// Refusals go to standard error, because standard output may be redirected to the new file.
 pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit, ToolError> {
     let from = args.places.from.as_deref().expect("--from is required");
+    if let Some(facts) = &args.facts {
+        return convert_with_facts(args, from, facts, out);
+    }
     let controllers = args.places.controllers()?;
     let status = controllers.find_active().await?.status;
     let cluster = controllers.cluster_facts().await?;
@@ -89,6 +99,26 @@ pub(super) async fn run(args: &ConfigArgs, out: &mut impl Write) -> Result<Exit,
     if problems.iter().any(|problem| problem.is_blocking) {
         return Ok(Exit::Blocked);
     }
+    print_or_write(args, converted, out)
+}
+
+/// Before the finalization, the node stays on Apache Kafka 3.9. Afterwards, the new file is for Apache Kafka 4.
+fn convert_with_facts(args: &ConfigArgs, from: &Path, facts: &Path, out: &mut impl Write) -> Result<Exit, ToolError> {
+    let text = read_text(facts).map_err(in_file(facts))?;
+    let cluster: ClusterFacts = serde_json::from_str(&text).map_err(in_file(facts))?;
+    let ConvertedNode { converted, id_warning, .. } = kraft_properties::convert(from, &cluster)?;
+    let mut problems = kraft_properties::problems(&converted);
+    if cluster.problems.iter().any(|problem| problem.is(codes::HANDOVER_NOT_FINALIZED)) {
+        problems.retain(|problem| problem.is(codes::FILE_LOST_SETTINGS));
+    } else {
+        problems.extend(cluster.problems.into_iter().filter(|problem| !problem.is(codes::HANDOVER_MIXED_CLUSTER)));
+    }
+    problems.extend(id_warning);
+    eprint!("{}", view::problems(&problems));
+    if Exit::of(&problems) == Exit::Blocked { Ok(Exit::Blocked) } else { print_or_write(args, converted, out) }
+}
+
+fn print_or_write(args: &ConfigArgs, converted: Converted, out: &mut impl Write) -> Result<Exit, ToolError> {
     if let Some(to) = &args.write {
         write!(out, "{}", kraft_properties::write(converted, to)?.screen())?;
         return Ok(Exit::Success);

@@ -8,10 +8,11 @@
 //! - [`command`] has start, rollback, finalize, undo, hold, resume and acknowledge. [`wait`] implements their `--wait`.
 //! - [`status`] shows the state. [`verify`] compares ZooKeeper with the quorum.
 //! - [`monitor`] turns the canary and the guard rails on or off. [`report`] writes the record of the migration.
-//! - [`offline`] converts a stopped cluster instead.
+//! - [`offline`] converts a stopped cluster instead, and [`apache`] accompanies a migration by Apache Kafka's own controllers.
 //!
 //! `help.rs` has the examples and exit codes of each command. An invalid command line exits with 64.
 
+pub mod apache;
 pub mod census;
 pub mod command;
 pub mod config;
@@ -119,6 +120,9 @@ pub enum MigrateCommand {
     /// Converts a stopped cluster to KRaft in place, for Apache Kafka 4 or Kedge.
     #[command(subcommand, after_help = offline::HELP)]
     Offline(offline::OfflineCommand),
+    /// Checks, compares and takes back a migration that Apache Kafka's own controllers run.
+    #[command(subcommand, after_help = apache::HELP)]
+    Apache(apache::ApacheCommand),
 }
 
 /// The options that say how to reach the controllers and ZooKeeper.
@@ -278,6 +282,7 @@ async fn dispatch(command: &MigrateCommand, crash_point: fn(&str), out: &mut Out
         MigrateCommand::Resume(args) => command::act_at_once(args, Command::Resume, out).await,
         MigrateCommand::Acknowledge(args) => command::act_at_once(args, Command::Acknowledge, out).await,
         MigrateCommand::Offline(command) => offline::run(command, crash_point, out).await,
+        MigrateCommand::Apache(command) => apache::run(command, out).await,
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! `survey` reads the cluster, and `kedge_plan` decides the rest.
 
-mod survey;
+pub(super) mod survey;
 
 use std::{
     collections::BTreeMap,
@@ -52,9 +52,9 @@ pub struct PlanArgs {
     /// Plans this route instead of the recommended one.
     #[arg(long, value_name = "ROUTE")]
     route: Option<Route>,
-    /// What the cluster runs at the end.
-    #[arg(long, value_name = "PROGRAM", value_enum, default_value_t)]
-    to: Target,
+    /// What the cluster runs at the end. The default is apache-3 on the route apache, and apache-4 on the others.
+    #[arg(long, value_name = "PROGRAM", value_enum)]
+    to: Option<Target>,
     /// Writes the plan for kedge migrate run, its inventory, runbook.md and the nodes' files into this directory, which must be new or empty.
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
@@ -130,7 +130,7 @@ fn write_files(
         command_config: command_config.as_deref().map(absolute).transpose()?,
         login_options: login_options(&jvm_options())?,
     };
-    let layout = Layout::new(cluster, plan.route, args.to, args.voters.clone(), paths).map_err(ToolError::new)?;
+    let layout = Layout::new(cluster, plan.route, plan.target, args.voters.clone(), paths).map_err(ToolError::new)?;
     plan.set_layout(&layout);
     let client_file = command_config.as_deref().map(read_properties).transpose()?;
     let inputs = Inputs { broker_file, client_file: client_file.as_ref(), login: random_login() };

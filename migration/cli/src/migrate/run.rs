@@ -21,8 +21,9 @@ use kedge_plan::{
     engine::{Options, Outcome},
     procedure::Procedure,
     rolling::Change,
+    routes::Route,
     state::{Direction, Fact},
-    steps::StepName,
+    steps::{Step, StepName},
     world::{Failure, World as _},
 };
 use kedge_report::exit_code::Exit;
@@ -158,7 +159,11 @@ fn down_nodes(outage: &Outage) -> String {
 }
 
 fn end_of_rollback(procedure: &Procedure, step: StepName) -> String {
-    let page = if procedure.rolling.is_some() { "docs/rolling.md" } else { "\"Rollback with --back\" in docs/run.md" };
+    let page = match procedure.route {
+        None => "docs/rolling.md",
+        Some(Route::Apache) => "docs/apache-controllers.md",
+        Some(_) => "\"Rollback with --back\" in docs/run.md",
+    };
     format!("The way back ends at the step {step}. See {page}.")
 }
 
@@ -290,7 +295,7 @@ fn run(
         Outcome::Complete | Outcome::NeedsApproval(StepName::CleanUp) => (Exit::Success, driver.finish()?),
         Outcome::Reached(step) => (Exit::Success, format!("The run has stopped at the step {step}, as --until asks.")),
         Outcome::NeedsApproval(step) => {
-            let reason = step.approval().map_or("", |approval| approval.reason);
+            let reason = procedure.step(step).and_then(Step::approval).map_or("", |approval| approval.reason);
             (
                 NEEDS_APPROVAL,
                 format!("The step {step} needs your approval. {reason}\nTo continue, add: --approve {step}"),

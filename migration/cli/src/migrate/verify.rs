@@ -63,7 +63,7 @@ fn show(proof: &Proof, args: &VerifyArgs, out: &mut impl Write) -> Result<Exit, 
     Ok(Exit::Answer(proof.verdict.exit_code()))
 }
 
-fn screen(proof: &Proof) -> String {
+pub(super) fn screen(proof: &Proof) -> String {
     let mut text = format!("verdict  {}\n", proof.verdict);
     for reason in &proof.reasons {
         text.push_str(&view::wrapped("because  ", reason));

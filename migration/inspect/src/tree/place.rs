@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use kedge_config::{ConfigError, zookeeper_connect};
+use kedge_migration::verify::ZooKeeperClient;
 use kedge_security::ListenerKeys;
 use kedge_zookeeper::{Access, Ensemble, follow::FollowedConnector, separate_acls::SeparateAcls};
 
@@ -43,6 +44,14 @@ impl From<Ensemble> for Place {
 }
 
 impl Place {
+    /// The library through which the second reader reads it.
+    pub fn client(&self) -> ZooKeeperClient {
+        match [&self.tree].into_iter().chain(&self.acls).any(|ensemble| ensemble.access.is_secured()) {
+            true => ZooKeeperClient::Shared,
+            false => ZooKeeperClient::Independent,
+        }
+    }
+
     /// From a node's settings. `authorizer.zookeeper.url` is ignored without an authorizer.
     ///
     /// # Errors

@@ -135,8 +135,9 @@ impl<W: World> Engine<'_, '_, W> {
         // A broker that is down has no settings left to save, and needs none to stay stopped.
         let stays_down = intent.setup == Setup::Stopped && !matches!(node.process, Process::Running(..));
         if node.setup() != intent.setup && !stays_down {
-            for operation in operations::before_restart(intent.step, intent.setup) {
-                self.execute(Operation::Host(id, *operation))?;
+            let is_first = !node.is_restarting && observed.nodes.values().all(|node| node.intent != Some(intent));
+            for operation in operations::before_restart(self.procedure, id, intent, is_first) {
+                self.execute(operation)?;
             }
         }
         // Only a restart of Kedge undoes a release.

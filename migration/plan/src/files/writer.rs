@@ -9,7 +9,7 @@ use kedge_config::{
 use kedge_files::names::run::{CLIENT_FILE, SECRET_FILE};
 use kedge_metadata_state::BrokerId;
 
-use super::{AUTHORIZER, BROKER_PROVIDER, JAAS, PASSWORD_KEY, SECRET_PROVIDER, SUPER_USERS};
+use super::{AUTHORIZER, BROKER_PROVIDER, JAAS, PASSWORD_KEY, SECRET_PROVIDER, SUPER_USERS, apache_controllers};
 use crate::{cluster::ID_GENERATION, controller_listener::Credentials, layout::Layout, routes::Route};
 
 const PROVIDERS: &str = "config.providers";
@@ -57,9 +57,16 @@ impl Writer<'_> {
         for key in self.source.clone().into_keys() {
             let is_of_listener = listener.copy_of(&key).is_some();
             let secures_listener = is_of_listener || key.starts_with("ssl.") || key.starts_with("sasl.");
-            if is_needed_by_controllers(&key) || (secures_listener && listener.is_secured()) {
+            let is_needed = match layout.route {
+                Route::Apache => is_of_listener || apache_controllers::takes(&key),
+                _ => is_needed_by_controllers(&key) || (secures_listener && listener.is_secured()),
+            };
+            if is_needed {
                 values.extend(self.value_or_reference(&file, &key, &key));
             }
+        }
+        if layout.route == Route::Apache {
+            values.extend(apache_controllers::replacements(layout, &self.source));
         }
         values.extend(self.controller_listener(&file));
         values.extend(self.super_users(self.source.get(SUPER_USERS).cloned()));
@@ -105,7 +112,7 @@ impl Writer<'_> {
         values.extend(self.super_users(present));
         let protocols = listener.added_to_protocol_map(broker.settings.get(PROTOCOL_MAP).unwrap_or_default());
         values.insert(PROTOCOL_MAP.to_owned(), protocols);
-        if layout.route == Route::ApacheBrokers && broker.apache_release.is_some() {
+        if layout.route.keeps_apache_brokers() && broker.apache_release.is_some() {
             // In migration mode, Apache Kafka does not take the ID from meta.properties.
             values.insert("broker.id".to_owned(), broker_id.to_string());
             values.insert("zookeeper.metadata.migration.enable".to_owned(), "true".to_owned());
@@ -199,7 +206,7 @@ impl Writer<'_> {
     fn providers(&mut self) -> Values {
         let mut values = Values::new();
         for (key, value) in self.source.iter().filter(|(key, _)| key.starts_with(PROVIDERS)) {
-            if key.ends_with(".class") && !value.starts_with(PROVIDER_PACKAGE) {
+            if key.ends_with(".class") && !value.starts_with(PROVIDER_PACKAGE) && self.layout.route != Route::Apache {
                 self.to_do.push(format!(
                     "Kedge cannot load the class of `{key}`. Use a built-in provider on the controllers."
                 ));

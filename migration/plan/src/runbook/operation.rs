@@ -22,6 +22,7 @@ fn marks_and_text(operation: ClusterOperation) -> (&'static str, Option<&'static
     use ClusterOperation as C;
     let (marks, text) = match operation {
         C::Prepare | C::Dismiss | C::Rollback | C::HandOver | C::Take | C::Release(_) => return ("", None),
+        C::ApachePreflight => ("again exit=0,2", "Check the cluster. If a node has just started, repeat the command."),
         C::Rehearse => return ("exit=0,2", None),
         // A run goes on if it fails.
         C::ElectPreferredLeaders => return ("exit=0,1", None),
@@ -62,6 +63,10 @@ impl Runbook<'_> {
                 self.kedge(marks, self.commands.of_cluster(operation));
             }
             Operation::Host(id, operation) => self.host_operation(step, id, operation),
+            Operation::Apache(operation) => self.apache_operation(operation),
+            Operation::AwaitRollback if self.layout.route == Route::Apache => {
+                self.say("Within seconds, a broker logs that it has been elected as the controller.");
+            }
             Operation::AwaitRollback => {
                 self.say("Wait until `kedge migrate status` shows that the rollback is complete.");
             }
@@ -71,10 +76,13 @@ impl Runbook<'_> {
 
     fn host_operation(&mut self, step: StepName, id: BrokerId, operation: HostOperation) {
         use HostOperation as H;
+        if self.layout.route == Route::Apache && self.apache_host_operation(step, id, operation) {
+            return;
+        }
         if operation != H::WriteMigrationFile {
             self.on(id);
         }
-        let (migration_file, kraft_file) = (self.file(id, Setup::Migration), self.file(id, Setup::KedgeKraft));
+        let (migration_file, kraft_file) = (self.file(id, Setup::Migration), self.file(id, Setup::SelfContained));
         let controller = self.procedure.nodes[&id].controller_dir.as_ref().map(|dir| (id, Value::text(dir)));
         let offline = OfflineNode { file: migration_file.clone(), controller };
         let bundle = plan_file(BUNDLE_FILE);
@@ -110,6 +118,7 @@ impl Runbook<'_> {
                 self.run("", &format!("{}\nrm -f {bundle}", self.commands.cancel(&offline).for_shell("kedge")));
             }
             H::Stage => unreachable!("a rolling operation has no runbook"),
+            H::WriteKraft3File | H::PrepareController => unreachable!("only the route apache has them"),
             H::PreviewFeatures => {
                 self.say("Preview the upgrade:");
                 self.run("features", &self.commands.upgrade_to_release(EXAMPLE_RELEASE, true).for_shell(FEATURES_TOOL));
@@ -142,7 +151,7 @@ impl Runbook<'_> {
         if layout.route != Route::Offline && self.program(id, Setup::Migration) == Program::Kedge {
             self.on(id);
             self.run("", &format!("kedge server --check-config {}", self.file(id, Setup::Migration)));
-        } else if !is_broker {
+        } else if !is_broker && layout.route == Route::Offline {
             let first = layout.first_broker();
             let mut files = vec![layout.broker_file(first), layout.migration_file(first)];
             files.dedup();

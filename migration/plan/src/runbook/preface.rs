@@ -4,7 +4,7 @@ use kedge_files::names::run::{CLIENT_FILE, SECRET_FILE};
 use kedge_report::view::quoted;
 
 use super::Runbook;
-use crate::{controller_listener::Credentials, routes::Plan, upgrade::Upgrade};
+use crate::{controller_listener::Credentials, routes::Plan, steps::Target, upgrade::Upgrade};
 
 /// The commands' `--bootstrap-server` has at most this many brokers.
 const BOOTSTRAP_SERVERS: usize = 3;
@@ -24,7 +24,10 @@ impl Runbook<'_> {
              this runbook, because they keep the new files in different places.",
         );
         let downtime = &route.downtime;
-        let handover = route.handover_restarts().map(|it| format!("\n- To end on Apache Kafka 4: another {it}"));
+        let handover = route
+            .handover_restarts()
+            .filter(|_| layout.target != Target::Apache3)
+            .map(|it| format!("\n- To end on Apache Kafka 4: another {it}"));
         let handover = handover.unwrap_or_default();
         self.say(&format!(
             "- Broker restarts: {}{handover}\n- Downtime: {downtime}\n- Way back: {}",

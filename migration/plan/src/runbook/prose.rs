@@ -2,15 +2,15 @@
 
 use kedge_files::names::run::{BUNDLE_FILE, CLIENT_FILE};
 
-use super::{Runbook, operation::EXAMPLE_RELEASE};
+use super::{Runbook, apache_quorum, operation::EXAMPLE_RELEASE};
 use crate::{
     files::{BROKER_PROVIDER, SECRET_PROVIDER},
     routes::Route,
     state::Direction,
-    steps::{FAULT_TOLERANT_VOTERS, Setup, Step, StepName},
+    steps::{FAULT_TOLERANT_VOTERS, Setup, Step, StepName, Target},
 };
 
-const HOW_TO_RESTART: &str = "Restart one node at a time. After the stop, wait until the process has exited. After a broker's \
+pub(super) const HOW_TO_RESTART: &str = "Restart one node at a time. After the stop, wait until the process has exited. After a broker's \
     start, repeat `kedge topics` until it prints nothing. If the leader election fails, as it does under a controller older \
     than Kafka 2.2, go on: the controller rebalances the leaders later.";
 const CLEAN_SHUTDOWN: &str = "A voter must shut down cleanly: after a crash or `kill -9`, start and stop it once more.";
@@ -21,6 +21,11 @@ const KEEP_ZOOKEEPER: &str = "**Do not stop ZooKeeper before the step `clean-up`
 
 impl Runbook<'_> {
     pub(super) fn introduce(&mut self, step: &Step, direction: Direction) {
+        if let Some(text) =
+            apache_quorum::introduction(step.name, direction).filter(|_| self.layout.route == Route::Apache)
+        {
+            return self.say(&text);
+        }
         match direction {
             Direction::Forward => self.introduce_forward(step),
             Direction::Back => self.introduce_back(step.name),
@@ -30,7 +35,8 @@ impl Runbook<'_> {
     fn introduce_forward(&mut self, step: &Step) {
         use StepName as S;
         let text = match step.name {
-            S::Migrate | S::RemoveLeftovers => return,
+            S::Migrate | S::RemoveLeftovers | S::Preflight | S::Compare | S::OtherKafka4 => return,
+            S::FormatControllers | S::LastBroker | S::FirstKafka4 => unreachable!("only the route apache has them"),
             S::FirstBroker => return self.introduce_first_restart(),
             S::CleanUp => return self.introduce_clean_up(),
             S::Rehearse => {
@@ -110,7 +116,7 @@ impl Runbook<'_> {
 
     fn introduce_first_restart(&mut self) {
         self.say(match self.layout.route {
-            Route::ApacheBrokers => "The brokers restart in migration mode.",
+            Route::ApacheBrokers | Route::Apache => "The brokers restart in migration mode.",
             _ => "Kedge replaces the brokers. Read `docs/legacy.md` and `docs/limits.md` first.",
         });
         self.say(HOW_TO_RESTART);
@@ -159,6 +165,7 @@ impl Runbook<'_> {
             StepName::RaiseProtocol => "Return to the old version",
             StepName::Finalize => "Roll back",
             StepName::StartKraft => "Go back to ZooKeeper",
+            _ if self.layout.route == Route::Apache => "Return to Apache Kafka 3.9",
             _ => "Return to Kedge",
         });
         self.say(&format!(
@@ -197,7 +204,7 @@ impl Runbook<'_> {
         let is_offline = self.layout.route == Route::Offline;
         let text = match step {
             _ if direction == Direction::Back => return,
-            StepName::Migrate => {
+            StepName::Migrate | StepName::Compare => {
                 "Stay in this state until you trust the new controllers. Keep ZooKeeper running, so that you can [roll \
                  back](#roll-back)."
             }
@@ -210,6 +217,10 @@ impl Runbook<'_> {
                 "The cluster has the `metadata.version` of Kafka 3.9. `docs/offline.md` shows how to enable the features of \
                  Kafka 4.\n\n{KEEP_ZOOKEEPER}"
             ),
+            StepName::RemoveLeftovers if self.layout.target == Target::Apache3 => {
+                "You can now stop ZooKeeper, unless something else uses it. `docs/apache-controllers.md` shows how to continue to \
+                 Apache Kafka 4."
+            }
             StepName::RemoveLeftovers if is_offline => &format!(
                 "Delete every copy of `{BUNDLE_FILE}`. You can now stop ZooKeeper, unless something else uses it."
             ),

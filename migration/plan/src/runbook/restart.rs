@@ -8,7 +8,8 @@ use kedge_metadata_state::BrokerId;
 use super::Runbook;
 use crate::{
     operations::{self, ClusterOperation, Operation},
-    state::Direction,
+    routes::Route,
+    state::{Direction, Intent},
     steps::{FAULT_TOLERANT_VOTERS, Pace, Restart, Setup, Step, StepName},
 };
 
@@ -45,6 +46,8 @@ fn nodes_and_condition(step: &Step, pace: Pace, direction: Direction) -> (&[Brok
         (StepName::OtherVoters, Direction::Back, _) => (nodes, Some("unless-leader")),
         (_, _, Pace::One) => (&nodes[..1], None),
         (_, _, Pace::Remaining) => (&nodes[1..], None),
+        (_, _, Pace::RemainingButOne) => (&nodes[1..nodes.len() - 1], None),
+        (_, _, Pace::Last) => (&nodes[nodes.len() - 1..], None),
         _ => (nodes, None),
     }
 }
@@ -66,7 +69,7 @@ impl Runbook<'_> {
             if releases {
                 self.say(&format!("### If voter {} was released", batch[0]));
             }
-            batch.iter().for_each(|id| self.restart(step, *id, from, to));
+            batch.iter().for_each(|id| self.restart(step, direction, *id, (from, to)));
             let mut started = batch.iter().map(|id| &self.procedure.nodes[id]).filter(|node| node.runs_in(to));
             let has_broker = started.any(|node| node.is_broker());
             if has_broker {
@@ -85,14 +88,16 @@ impl Runbook<'_> {
         self.condition.clear();
     }
 
-    fn restart(&mut self, step: &Step, id: BrokerId, from: Setup, to: Setup) {
-        for operation in operations::before_restart(step.name, to) {
-            self.operation(step.name, Operation::Host(id, *operation));
+    fn restart(&mut self, step: &Step, direction: Direction, id: BrokerId, (from, to): (Setup, Setup)) {
+        let is_first = step.name == StepName::LastBroker || id == step.nodes[0];
+        for operation in operations::before_restart(self.procedure, id, Intent { step: step.name, setup: to }, is_first)
+        {
+            self.operation(step.name, operation);
         }
         self.on(id);
         let node = &self.procedure.nodes[&id];
         if node.runs_in(from) && node.runs_in(to) {
-            self.wait_until_safe(step, id);
+            self.wait_until_safe(step, direction, id);
         }
         if node.runs_in(from) {
             self.stop(id, from);
@@ -104,11 +109,14 @@ impl Runbook<'_> {
         }
     }
 
-    fn wait_until_safe(&mut self, step: &Step, id: BrokerId) {
+    fn wait_until_safe(&mut self, step: &Step, direction: Direction, id: BrokerId) {
         let (layout, node) = (self.layout, &self.procedure.nodes[&id]);
         let mut earlier = self.procedure.steps.iter().take_while(|it| it.name != step.name);
-        let has_quorum =
-            earlier.any(|it| matches!(it.name, StepName::StartControllers | StepName::Prepare | StepName::StartKraft));
+        let is_quorum_gone =
+            layout.route == Route::Apache && direction == Direction::Back && step.name.enters_migration_mode();
+        let has_quorum = !is_quorum_gone
+            && earlier
+                .any(|it| matches!(it.name, StepName::StartControllers | StepName::Prepare | StepName::StartKraft));
         let ends_majority = has_quorum && node.voter_address.is_some() && layout.voters.len() < FAULT_TOLERANT_VOTERS;
         let has_downtime = ends_majority || (node.is_broker() && layout.cluster.partitions_without_spare_replica > 0);
         let options = self.commands.safe_to_restart_options(has_quorum, has_downtime);
@@ -150,6 +158,7 @@ impl Runbook<'_> {
             Setup::NewProtocol if self.procedure.position(StepName::FirstUpgrade).is_some() => Program::Apache3,
             Setup::NewProtocol => Program::Apache,
             Setup::Migration if node.keeps_apache_kafka => self.program(id, Setup::NewProtocol),
+            Setup::Apache3 => self.program(id, Setup::NewProtocol),
             Setup::Apache4 => Program::Apache4,
             Setup::SelfContained => self.program(id, self.procedure.setup_before_clean_up(id)),
             Setup::Original | Setup::Stopped | Setup::Migration | Setup::KedgeKraft => Program::Kedge,

@@ -1,5 +1,7 @@
 //! What a run asks the brokers, the controllers and ZooKeeper.
 
+mod apache_quorum;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     path::Path,
@@ -34,6 +36,8 @@ use kedge_migration::{
 use kedge_plan::{procedure::Procedure, state::ClusterStatus, steps::Phase, upgrade::ZooKeeperVersion, world::Failure};
 
 use super::{failed, topology};
+
+const OTHER_QUORUM: &str = "A quorum that this plan has not started controls the cluster. Continue with the runbook, or roll that migration back.";
 
 pub(super) struct Cluster<'a> {
     procedure: &'a Procedure,
@@ -106,6 +110,9 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) async fn status(&self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
+        if self.procedure.has_apache_controllers() {
+            return self.status_with_apache_controllers(has_quorum).await;
+        }
         if !has_quorum {
             return self.status_on_zookeeper().await;
         }
@@ -153,6 +160,9 @@ impl<'a> Cluster<'a> {
     }
 
     pub(super) async fn check_rollback_is_complete(&self) -> Result<(), Failure> {
+        if self.procedure.has_apache_controllers() {
+            return self.check_a_broker_is_controller().await;
+        }
         let status = self.migration_status().await?;
         // A quorum that never had the cluster may be unable to ask the brokers.
         match status.rollback_pending.is_empty() || !has_been(&status, MigrationPhase::Dual) {
@@ -174,9 +184,7 @@ impl<'a> Cluster<'a> {
             .map_err(|error| Failure::NotYet(error.to_string()))?;
         self.check_identity(summary.cluster_id.as_deref().unwrap_or("without an ID"), summary.brokers.keys())?;
         if summary.controller.as_ref().is_some_and(|controller| controller.kraft_epoch >= 0) {
-            return Err(failed(
-                "A quorum that this plan has not started controls the cluster. Continue with the runbook, or roll that migration back.",
-            ));
+            return Err(failed(OTHER_QUORUM));
         }
         Ok(ClusterStatus {
             phase: Phase::ZooKeeper,

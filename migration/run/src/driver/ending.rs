@@ -46,7 +46,8 @@ impl Driver<'_> {
     /// Whether Kedge runs this node, or could run it again.
     pub(super) fn may_run_kedge(&self, id: BrokerId) -> bool {
         let is_upgraded = self.procedure.position(StepName::UpgradeFeatures).is_some();
-        !is_upgraded || self.procedure.setup_before_clean_up(id) != Setup::Apache4
+        let is_replaced = is_upgraded && self.procedure.setup_before_clean_up(id) == Setup::Apache4;
+        !is_replaced && !self.procedure.has_apache_controllers()
     }
 
     /// What remains does no harm, so a missing permission is only a warning.

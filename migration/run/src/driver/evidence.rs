@@ -22,8 +22,14 @@ impl Driver<'_> {
     pub(super) fn evidence(&mut self, step: StepName) -> String {
         let mut parts = vec![self.programs(), self.canary_figures()];
         match step {
-            StepName::OtherUpgrades | StepName::OtherBrokers | StepName::OtherNodes | StepName::PassiveVoters => {
-                parts.push(Ok(wrapped("watch    ", WATCH)))
+            StepName::OtherUpgrades
+            | StepName::OtherBrokers
+            | StepName::LastBroker
+            | StepName::OtherNodes
+            | StepName::OtherKafka4
+            | StepName::PassiveVoters => parts.push(Ok(wrapped("watch    ", WATCH))),
+            StepName::KraftBrokers | StepName::Finalize if self.procedure.has_apache_controllers() => {
+                parts.push(self.compare_with_log(false).map(|output| output.text() + "\n"));
             }
             StepName::KraftBrokers | StepName::Finalize => parts.extend([self.time_in_state(), self.comparison()]),
             StepName::UpgradeFeatures => parts.push(self.coming_features()),

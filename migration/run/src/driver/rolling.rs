@@ -91,7 +91,8 @@ fn must_be_in_file(key: &str) -> bool {
 impl Driver<'_> {
     /// Has the host record what the node runs, and write its new files.
     pub(super) fn stage(&mut self, id: BrokerId) -> Result<(), Failure> {
-        let needs_facts = self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver;
+        let needs_facts = self.procedure.upgrades_apache_3()
+            || (self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver);
         let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
         self.prepare_restart(id, Task::Stage(facts.map(Box::new)))
     }
@@ -167,8 +168,8 @@ impl Driver<'_> {
         }
         text.extend(self.hosts.advice()?.map(|advice| advice + "\n"));
         if outcome == Outcome::NeedsApproval(StepName::UpgradeFeatures) {
-            text += "The cluster can still return to Kedge. To give that up for the features of Apache Kafka 4, add: --approve \
-                upgrade-features\n";
+            text += "The nodes can still return to their former program. To give that up for the features of Apache Kafka 4, add: \
+                --approve upgrade-features\n";
         }
         Ok(text.trim_end().to_owned())
     }

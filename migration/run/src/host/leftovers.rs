@@ -8,7 +8,8 @@
 use std::path::{Path, PathBuf};
 
 use kedge_files::names::run::{
-    KRAFT_FILE, MIGRATION_FILE, ORIGINAL_SCRIPT, PROTOCOL_FILE, SECRET_FILE, SELF_CONTAINED_FILE, UPGRADE_FILE,
+    KRAFT_3_FILE, KRAFT_FILE, MIGRATION_FILE, ORIGINAL_SCRIPT, PROTOCOL_FILE, SECRET_FILE, SELF_CONTAINED_FILE,
+    UPGRADE_FILE,
 };
 use kedge_plan::steps::Setup;
 
@@ -67,11 +68,20 @@ fn without_lines(text: &str, is_ignored: impl Fn(&str) -> bool) -> String {
 fn candidates(assignment: &Assignment, launch: &Launch) -> Vec<Vec<PathBuf>> {
     let home = launch.libraries_dir.as_deref().filter(|dir| dir.ends_with("libs")).and_then(Path::parent);
     let upgraded = assignment.setups.contains(&Setup::Upgraded).then_some(assignment.host.kafka_home.as_path());
-    let programs = home.into_iter().chain(upgraded).map(|home| PROGRAM_DIRS.map(|name| home.join(name)).to_vec());
-    let setups =
-        [Setup::Stopped, Setup::Upgraded, Setup::NewProtocol, Setup::Migration, Setup::KedgeKraft, Setup::Apache4];
+    let in_use = script::apache_home(assignment, Setup::SelfContained).and_then(|home| home.canonicalize().ok());
+    let unused = home.into_iter().chain(upgraded).filter(|home| home.canonicalize().ok() != in_use);
+    let programs = unused.map(|home| PROGRAM_DIRS.map(|name| home.join(name)).to_vec());
+    let setups = [
+        Setup::Stopped,
+        Setup::Upgraded,
+        Setup::NewProtocol,
+        Setup::Migration,
+        Setup::KedgeKraft,
+        Setup::Apache3,
+        Setup::Apache4,
+    ];
     let scripts = setups.into_iter().filter_map(|setup| script::path(assignment, setup));
-    let files = [UPGRADE_FILE, PROTOCOL_FILE, MIGRATION_FILE, KRAFT_FILE, SECRET_FILE]
+    let files = [UPGRADE_FILE, PROTOCOL_FILE, MIGRATION_FILE, KRAFT_3_FILE, KRAFT_FILE, SECRET_FILE]
         .map(|name| assignment.files_dir().join(name));
     let copy = (!assignment.node.is_broker()).then(|| PathBuf::from(&assignment.node.broker_file));
     let singles = launch.properties_file.clone().or(copy.filter(|_| assignment.refers_to_broker_file())).into_iter();

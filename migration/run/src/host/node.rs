@@ -5,7 +5,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE, PROTOCOL_FILE, SELF_CONTAINED_FILE, UPGRADE_FILE};
+use kedge_files::names::run::{
+    KRAFT_3_FILE, KRAFT_FILE, MIGRATION_FILE, PROTOCOL_FILE, SELF_CONTAINED_FILE, UPGRADE_FILE,
+};
 use kedge_plan::{
     rolling::NodeSurvey,
     routes::Route,
@@ -142,6 +144,7 @@ impl Node {
             _ if uses(SELF_CONTAINED_FILE) => Setup::SelfContained,
             true if uses(KRAFT_FILE) => Setup::Apache4,
             false if uses(KRAFT_FILE) => Setup::KedgeKraft,
+            _ if uses(KRAFT_3_FILE) => Setup::Apache3,
             _ if uses(MIGRATION_FILE) => Setup::Migration,
             _ if uses(PROTOCOL_FILE) => Setup::NewProtocol,
             _ if uses(UPGRADE_FILE) => Setup::Upgraded,

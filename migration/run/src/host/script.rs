@@ -8,7 +8,8 @@ use std::{
 
 use kedge_config::{java_agents::JavaAgent, log4j};
 use kedge_files::names::run::{
-    KRAFT_FILE, LOG_LEVELS_FILE, LOGS_DIR, MIGRATION_FILE, PROTOCOL_FILE, SELF_CONTAINED_FILE, UPGRADE_FILE,
+    KRAFT_3_FILE, KRAFT_FILE, LOG_LEVELS_FILE, LOGS_DIR, MIGRATION_FILE, PROTOCOL_FILE, SELF_CONTAINED_FILE,
+    UPGRADE_FILE,
 };
 use kedge_plan::steps::Setup;
 use kedge_report::view::quoted;
@@ -67,12 +68,16 @@ pub fn apache_script(home: &Path, name: &str) -> PathBuf {
 /// The installation of Apache Kafka that runs in this setup.
 pub fn apache_home(assignment: &Assignment, setup: Setup) -> Option<&Path> {
     match setup {
-        Setup::Apache4 => Some(&assignment.host.kafka_4_home),
-        Setup::SelfContained if assignment.setups.contains(&Setup::Apache4) => Some(&assignment.host.kafka_4_home),
-        Setup::Upgraded | Setup::NewProtocol => Some(&assignment.host.kafka_home),
+        _ if runs_apache_4(assignment, setup) => Some(&assignment.host.kafka_4_home),
+        Setup::SelfContained if assignment.setups.contains(&Setup::Apache3) => Some(&assignment.host.kafka_home),
+        Setup::Upgraded | Setup::NewProtocol | Setup::Apache3 => Some(&assignment.host.kafka_home),
         Setup::Migration if assignment.node.keeps_apache_kafka => Some(&assignment.host.kafka_home),
         _ => None,
     }
+}
+
+fn runs_apache_4(assignment: &Assignment, setup: Setup) -> bool {
+    setup == Setup::Apache4 || (setup == Setup::SelfContained && assignment.setups.contains(&Setup::Apache4))
 }
 
 /// Whether the script of this setup starts Kedge.
@@ -83,7 +88,9 @@ pub fn runs_kedge(assignment: &Assignment, setup: Setup) -> bool {
 /// Whether it starts another installation of Apache Kafka than the broker's original one.
 fn runs_new_apache(assignment: &Assignment, setup: Setup) -> bool {
     apache_home(assignment, setup).is_some()
-        && (setup >= Setup::Apache4 || assignment.setups.contains(&Setup::Upgraded))
+        && (runs_apache_4(assignment, setup)
+            || assignment.setups.contains(&Setup::Upgraded)
+            || assignment.node.is_new())
 }
 
 /// Reads the output of `kafka-server-start --version`. Confluent Platform 7.9 is Apache Kafka 3.9, and 8.0 is 4.0.
@@ -173,7 +180,7 @@ pub fn environment(assignment: &Assignment, launch: &Launch, setup: Setup) -> BT
         let present = variables.get(LOG_FILES_DIR_VARIABLE).cloned();
         variables.entry("LOG_DIR".to_owned()).or_insert_with(|| present.unwrap_or_else(|| assignment.file(LOGS_DIR)));
     }
-    if setup >= Setup::Apache4 && !runs_kedge(assignment, setup) {
+    if runs_apache_4(assignment, setup) {
         // The former value names a file for Log4j 1. The start script replaces an empty one with its own.
         let base = log4j2_file(&assignment.host).filter(|_| !launch.log_levels.is_empty());
         let url = |path: &Path| format!("file:{}", path.display()).replace(' ', "%20");
@@ -249,6 +256,7 @@ pub fn file_name(setup: Setup) -> &'static str {
         Setup::Upgraded => UPGRADE_FILE,
         Setup::NewProtocol => PROTOCOL_FILE,
         Setup::SelfContained => SELF_CONTAINED_FILE,
+        Setup::Apache3 => KRAFT_3_FILE,
         Setup::KedgeKraft | Setup::Apache4 => KRAFT_FILE,
         Setup::Original | Setup::Stopped | Setup::Migration | Setup::Changed | Setup::Other => MIGRATION_FILE,
     }
@@ -284,8 +292,9 @@ fn self_contained(
     mut text: String,
     file: PathBuf,
 ) -> Result<String, HostError> {
-    let mut files =
-        [file].into_iter().chain([KRAFT_FILE, MIGRATION_FILE].map(|name| assignment.files_dir().join(name)));
+    let mut files = [file]
+        .into_iter()
+        .chain([KRAFT_FILE, KRAFT_3_FILE, MIGRATION_FILE].map(|name| assignment.files_dir().join(name)));
     let Some(argument) = files.find_map(|file| find_file(&text, &file)) else {
         return refuse(NAMES_NO_FILE);
     };
@@ -306,9 +315,9 @@ fn self_contained(
 
 /// Whether the script of `next` is that of `former` with another file, so that it keeps the operator's corrections.
 pub(super) fn is_derived(assignment: &Assignment, former: Setup, next: Setup) -> bool {
-    let runs_3_9 = |setup| (Setup::Upgraded..=Setup::Migration).contains(&setup);
-    next == Setup::SelfContained
-        || (assignment.setups.contains(&Setup::NewProtocol) && runs_3_9(former) && runs_3_9(next))
+    let runs_3_9 = |setup| (Setup::Upgraded..=Setup::Apache3).contains(&setup);
+    let has_3_9 = [Setup::NewProtocol, Setup::Apache3].iter().any(|setup| assignment.setups.contains(setup));
+    next == Setup::SelfContained || (has_3_9 && runs_3_9(former) && runs_3_9(next))
 }
 
 /// Writes the script of a setup. `current` has the text of the script from which it [is derived](is_derived), and that script's file.

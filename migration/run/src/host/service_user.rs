@@ -38,13 +38,14 @@ pub(super) fn new_controller(assignment: &Assignment) -> Result<Launch, HostErro
         output.split_whitespace().map(|id| id.parse().map_err(|_| unknown())).collect()
     };
     let variables = [("PATH", DEFAULT_PATH), ("KAFKA_OPTS", &assignment.host.controller_kafka_opts)];
+    let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
     Ok(Launch {
         uid: ids("-u")?.pop().ok_or_else(unknown)?,
         gid: ids("-g")?.pop().ok_or_else(unknown)?,
         groups: ids("-G")?,
         open_files_max: CONTROLLER_OPEN_FILES,
         working_dir: "/".into(),
-        environment: variables.map(|(name, value)| (name.to_owned(), value.to_owned())).into(),
+        environment: variables.into_iter().chain(assignment.host.controller_java_variables.clone()).collect(),
         properties_file: (assignment.route == Some(Route::Offline)).then(|| assignment.node.broker_file.clone().into()),
         ..Launch::default()
     })

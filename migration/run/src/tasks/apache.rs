@@ -43,7 +43,7 @@ fn run_script(job: &Job, setup: Setup, home: &Path, name: &str, argument: &str) 
 }
 
 /// Whether a script succeeds, and its output.
-fn try_script(
+pub(super) fn try_script(
     job: &Job,
     setup: Setup,
     home: &Path,
@@ -123,7 +123,7 @@ pub(super) fn read_config(job: &Job, setup: Setup, home: &Path, file: &Path) -> 
 }
 
 /// The exception in a tool's output, without the rejected value. A misplaced backslash can join a password to any value.
-fn reason(output: &str) -> String {
+pub(super) fn reason(output: &str) -> String {
     let exception = output.lines().find_map(|line| line.strip_prefix("Exception in thread \"main\" "));
     let rejected = output
         .split_once("Invalid value ")

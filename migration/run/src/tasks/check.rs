@@ -11,7 +11,7 @@ use kedge_config::{
     DirectoryState, Properties, client_keys, host_and_port, java_agents::JOLOKIA_POLICY_VARIABLE, jvm_monitoring,
     kraft::NodeFile,
 };
-use kedge_files::names::run::{KRAFT_FILE, MIGRATION_FILE};
+use kedge_files::names::run::{KRAFT_3_FILE, KRAFT_FILE, MIGRATION_FILE};
 use kedge_inspect::{converted_file, tree};
 use kedge_log::{OsFileSystem, check_reserve};
 use kedge_migration::node_api::ProblemView;
@@ -22,7 +22,7 @@ use kedge_plan::{
     steps::{Setup, Target},
 };
 
-use super::{apache, report_problems, rolling, upgrade, write_migration_file};
+use super::{apache, apache_3, report_problems, rolling, upgrade, write_migration_file};
 use crate::{
     child,
     host::{files, jvm_options, script},
@@ -69,6 +69,10 @@ pub(super) fn check(
             (Some(_), _) if assignment.host.service.has_images() => {}
             (Some(_), _) if setup == Setup::NewProtocol => upgrade::check(job, temporary.path(), output)?,
             (Some(_), _) if setup <= Setup::Migration && assignment.setups.contains(&Setup::NewProtocol) => {}
+            (Some(_), _) if setup == Setup::Apache3 => {}
+            (Some(_), _) if setup == Setup::Migration && assignment.route == Some(Route::Apache) => {
+                apache_3::check(job, &next_file, output)?;
+            }
             (Some(_), _) if setup == Setup::Migration => apache::check_present_installation(job)?,
             (Some(_), _) => apache::check_kafka_4_for(job, &next_file, output)?,
             (None, Some(file)) => check_with_kedge(job, file)?,
@@ -87,8 +91,8 @@ fn check_way_back(job: &Job) -> Result<(), ToolError> {
     if job.setup > Setup::NewProtocol && assignment.setups.contains(&Setup::NewProtocol) {
         return rolling::check_way_back(&upgrade::based_on(job, Setup::NewProtocol, &assignment.files_dir())?);
     }
-    // After a move to Apache Kafka 4, the node keeps its new file.
-    if assignment.change() != Some(&Change::Move { to: Target::Apache4 }) {
+    // After a move from Kedge to Apache Kafka 4, the node keeps its new file.
+    if assignment.change() != Some(&Change::Move { to: Target::Apache4 }) || assignment.leaves_apache_3() {
         check_original(job)?;
         upgrade::check_old_installation(job)?;
     }
@@ -158,8 +162,8 @@ fn check_free_space(properties: &Properties, file: &NodeFile) -> Result<(), Tool
 
 /// The file that Apache Kafka 4 starts with, or else the one that will be converted for it.
 fn latest_file(dir: &Path) -> PathBuf {
-    let converted = dir.join(KRAFT_FILE);
-    if converted.exists() { converted } else { dir.join(MIGRATION_FILE) }
+    let converted = [KRAFT_FILE, KRAFT_3_FILE].into_iter().map(|name| dir.join(name)).find(|path| path.exists());
+    converted.unwrap_or_else(|| dir.join(MIGRATION_FILE))
 }
 
 fn plugin_classes(path: &Path) -> Result<Vec<String>, ToolError> {

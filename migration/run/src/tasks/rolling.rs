@@ -109,7 +109,7 @@ pub(super) fn check(job: &Job, change: &Change, output: &mut TaskOutput) -> Resu
                 ));
             }
         }
-        Change::Restart { .. } | Change::Upgrade => {}
+        Change::Restart { .. } | Change::Upgrade | Change::Move { to: Target::Apache3 } => {}
     }
     let runs_kedge = program.is_kedge() || *change == Change::Move { to: Target::Kedge };
     if runs_kedge { check::check_with_kedge(job, &new.path) } else { Ok(()) }
@@ -153,6 +153,9 @@ pub(super) fn check_way_back(job: &Job) -> Result<(), ToolError> {
     let dir = tempfile::tempdir()?;
     let present = match job.assignment.change() {
         Some(Change::Configure { .. }) => Merged::write(job, &settings::Entries::new(), dir.path()),
+        Some(Change::Move { .. }) if job.assignment.leaves_apache_3() => {
+            Merged::read(job.assignment.files_dir().join(APACHE_4_FILE))
+        }
         Some(Change::Move { to: Target::Apache4 }) => {
             return check::check_with_kedge(job, Path::new(&job.assignment.file(APACHE_4_FILE)));
         }

@@ -29,6 +29,7 @@ const TREE_READER: &str = "kedge-tree-reader";
 const MIGRATION: &str = "kedge-migration";
 const INSPECT: &str = "kedge-inspect";
 const OFFLINE: &str = "kedge-offline";
+const APACHE_QUORUM: &str = "kedge-apache-quorum";
 const REHEARSAL: &str = "kedge-rehearsal";
 const REPORT: &str = "kedge-report";
 const HEALTH: &str = "kedge-health";
@@ -106,6 +107,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         MIGRATION_CLI,
         &[
             ADMIN,
+            APACHE_QUORUM,
             BALANCE,
             CLIENT,
             COLLECTOR,
@@ -147,6 +149,7 @@ const ARROWS: &[(&str, &[&str])] = &[
         REHEARSAL,
         &[SECURITY, NET, STATE, STORE, CONTROLLER, SHELL, MIGRATION, INSPECT, REPORT, ZOOKEEPER, TREE_READER, RAFT],
     ),
+    (APACHE_QUORUM, &[CONFIG, FILES, INSPECT, LOG, STATE, STORE, MIGRATION, RAFT, SECURITY, TREE_READER, ZOOKEEPER]),
     (REPORT, &[STATE, MIGRATION]),
     (HEALTH, &[STATE, STORE, MIGRATION, REPORT]),
     (COLLECTOR, &[CONFIG, HEALTH, INSPECT, MIGRATION, NET, PROTOCOL, SECURITY, STATE]),

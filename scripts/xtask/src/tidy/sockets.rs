@@ -21,6 +21,8 @@ const OTHERS: &[&str] = &[
     "migration/inspect/src/sessions.rs",
     // Checks that a listener's port is free, and accepts no connection.
     "migration/offline/src/host.rs",
+    // Checks that no controller listens any more, and sends nothing.
+    "migration/apache-quorum/src/controller.rs",
 ];
 
 pub(crate) fn check(tree: &Tree) -> Vec<Finding> {

@@ -26,7 +26,7 @@ use crate::migrate::preflight;
 const DEFAULT_CLIENT: &str = "clients/<default>";
 const MIN_INSYNC_REPLICAS: &str = "min.insync.replicas";
 
-pub(super) async fn survey(places: &Places, connect: &str) -> Result<Cluster, ToolError> {
+pub(in crate::migrate) async fn survey(places: &Places, connect: &str) -> Result<Cluster, ToolError> {
     let (summary, asked) = preflight::inspect(places, connect).await?;
     if summary.controller.as_ref().is_some_and(|controller| controller.kraft_epoch >= 0) {
         return Err(ToolError::new(

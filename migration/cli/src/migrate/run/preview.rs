@@ -28,7 +28,7 @@ pub(super) struct Preview<'a> {
 }
 
 fn marks(step: &Step) -> &'static str {
-    match step.name.approval() {
+    match step.approval() {
         Some(approval) if approval.is_irreversible => " · asks first · irreversible",
         Some(_) => " · asks first",
         None => "",
@@ -130,7 +130,7 @@ impl Preview<'_> {
         let procedure = self.observed.procedure;
         let step = |step: &Step| {
             let progress = self.observed.progress(step);
-            json!({"step": step.name, "progress": progress, "nodes": step.nodes, "needs_approval": step.name.approval().is_some()})
+            json!({"step": step.name, "progress": progress, "nodes": step.nodes, "needs_approval": step.approval().is_some()})
         };
         let coming = |step: &ComingStep| {
             let restarts = step

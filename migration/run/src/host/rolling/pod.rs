@@ -161,7 +161,7 @@ impl RollingPod {
             }
             Change::Upgrade => view.changed_files.push(path.clone()),
             Change::Move { to: Target::Kedge } => view.changed_files.extend(new_script),
-            Change::Move { to: Target::Apache4 } => {
+            Change::Move { .. } => {
                 view.changed_files.extend(new_script.into_iter().chain([self.assignment.file(APACHE_4_FILE).into()]));
             }
         }

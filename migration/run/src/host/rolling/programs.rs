@@ -138,6 +138,7 @@ impl Starts<'_> {
     pub(super) fn check(&self) -> Result<(), HostError> {
         let running = &self.baseline.program;
         match self.change {
+            Change::Move { .. } if self.assignment.leaves_apache_3() && running.is_apache_3() => return Ok(()),
             Change::Upgrade | Change::Move { to: Target::Apache4 } if !running.is_kedge() => {
                 return refuse(format!("it runs {running} now; repeat the command with --back, and begin again"));
             }
@@ -174,14 +175,14 @@ impl Starts<'_> {
             Change::Upgrade => self.with_version(is_changed)?,
             Change::Move { to: Target::Apache4 } if is_changed => self.generated(None, converted()),
             // The former file lacks the operator's later edits, and may be one for ZooKeeper mode.
-            Change::Move { to: Target::Apache4 } => self
+            Change::Move { to: Target::Apache4 } if !self.assignment.leaves_apache_3() => self
                 .generated(Some(self.program_path()), ["server".to_owned()].into_iter().chain(converted()).collect()),
             Change::Move { to: Target::Kedge } if is_changed => {
                 let words = ["server".to_owned(), self.baseline.file.display().to_string()];
                 let words = words.into_iter().chain(override_arguments(&self.launch.overrides));
                 self.generated(Some(&self.assignment.host.kedge), words.collect())
             }
-            Change::Move { to: Target::Kedge } => {
+            Change::Move { .. } => {
                 let overwritten = self.baseline.script.as_ref().filter(|(path, _)| *path == self.new_script());
                 Start { text: overwritten.map(|(_, text)| text.clone()), ..self.as_before() }
             }

@@ -1,0 +1,58 @@
+//! What an Apache Kafka controller takes from a broker's file. Pure.
+//!
+//! It authorizes and checks the requests that brokers forward, so it needs their plugins. Nobody can list the keys of those, so it gets
+//! every key except those that describe a broker.
+
+use kedge_config::kraft::{STANDARD_AUTHORIZER, broker_keys};
+use kedge_migration::apache_brokers::{ACL_AUTHORIZER, OLD_ACL_AUTHORIZER};
+
+use super::{AUTHORIZER, writer::Values};
+use crate::{layout::Layout, upgrade::RELEASE};
+
+const PRINCIPAL_BUILDER: &str = "principal.builder.class";
+/// The beginnings of the other keys that it does not get. A metrics reporter may expect to run in a broker.
+const LEFT_OUT: [&str; 15] = [
+    "advertised.",
+    "broker.id",
+    "config.providers",
+    "control.plane.listener.name",
+    "controller.quorum.",
+    "host.name",
+    "inter.broker.protocol.version",
+    "kafka.metrics.reporters",
+    "listener.name.",
+    "listeners",
+    "log.message.format.version",
+    "metric.reporters",
+    "remote.log.",
+    "reserved.broker.max.id",
+    "security.inter.broker.protocol",
+];
+
+pub(super) fn takes(key: &str) -> bool {
+    key != "port" && broker_keys().all(|it| it != key) && !LEFT_OUT.iter().any(|start| key.starts_with(start))
+}
+
+/// The values that differ from those in the broker's file, which may be that of an older version.
+pub(super) fn replacements(layout: &Layout<'_>, source: &Values) -> Values {
+    let mut values = layout.upgrade_lines(layout.first_broker());
+    values.retain(|key, _| takes(key));
+    if source.get(AUTHORIZER).is_some_and(|class| [ACL_AUTHORIZER, OLD_ACL_AUTHORIZER].contains(&class.as_str())) {
+        values.insert(AUTHORIZER.to_owned(), STANDARD_AUTHORIZER.to_owned());
+    }
+    values
+}
+
+pub(super) fn to_do(source: &Values) -> Vec<String> {
+    let install = format!(
+        "Unpack Apache Kafka {RELEASE} on each controller's host, and copy the jars of your plugins to its `libs`. Copy the files \
+         that the plugins read too. A plugin must work without ZooKeeper."
+    );
+    let of_listeners = source.keys().filter(|key| key.ends_with(&format!(".{PRINCIPAL_BUILDER}"))).map(|key| {
+        format!(
+            "Check that the principal builder of the controller listener can deserialize what the one of `{key}` serializes. \
+             Brokers forward requests with their principals."
+        )
+    });
+    [install].into_iter().chain(of_listeners).collect()
+}

@@ -1,0 +1,107 @@
+//! The operations of the route `apache`, which need the metadata log on the hosts of Apache Kafka's controllers.
+//!
+//! `kedge_apache_quorum` has the argument for their safety. Its part that concerns several hosts is [`Driver::agreeing_majority`].
+
+use kedge_files::names::run::{MIGRATION_FILE, PROOF_FILE};
+use kedge_metadata_state::BrokerId;
+use kedge_migration::handover::ClusterFacts;
+use kedge_plan::{
+    commands::{self, CommandLine, Commands, Value},
+    operations::ApacheOperation,
+    state::Process,
+    world::{Event, Failure, World as _},
+};
+
+use super::{Driver, commands::current, failed};
+use crate::{child::Output, protocol::Task};
+
+impl Driver<'_> {
+    /// Runs a `kedge` command on a node's host, whatever its exit code is.
+    pub(super) fn ask(&mut self, id: BrokerId, words: Vec<String>) -> Result<Output, Failure> {
+        self.announce_on(id, &words);
+        let output = self.perform(id, Task::Ask(words))?;
+        Ok(output.answer.expect("the task has one"))
+    }
+
+    fn commands(&self) -> Commands {
+        current(self.settings, self.procedure)
+    }
+
+    /// The first voter that runs, with its properties file.
+    fn running_voter(&mut self) -> Result<(BrokerId, Value), Failure> {
+        let ids: Vec<BrokerId> = self.procedure.voters().map(|(id, _)| id).collect();
+        let running = self.inspect(&ids)?.into_iter().find(|(_, node)| matches!(node.process, Process::Running(..)));
+        let (id, _) = running.ok_or_else(|| failed("No controller is running. Find the cause, and start them."))?;
+        Ok((id, Value::Text(self.task(id, Task::NameFile)?)))
+    }
+
+    pub(super) fn facts_from_log(&mut self) -> Result<ClusterFacts, Failure> {
+        let (id, file) = self.running_voter()?;
+        let output = self.ask(id, self.commands().read_facts(&file).arguments())?;
+        // The controller may have been writing to its log.
+        serde_json::from_str(&output.stdout).map_err(|_| Failure::NotYet(output.text()))
+    }
+
+    /// The result of a comparison while the controllers run.
+    pub(super) fn compare_with_log(&mut self, is_finalizing: bool) -> Result<Output, Failure> {
+        let (id, file) = self.running_voter()?;
+        let proof = is_finalizing.then(|| Value::Text(self.hosts.assignments()[&id].file(PROOF_FILE)));
+        self.ask(id, self.commands().verify_log(&file, proof.as_ref()).arguments())
+    }
+
+    pub(super) fn execute_with_apache_quorum(&mut self, operation: ApacheOperation) -> Result<(), Failure> {
+        match operation {
+            ApacheOperation::AwaitCopy => {
+                self.verify(false)?;
+                self.runtime.block_on(self.cluster.check_brokers_follow())
+            }
+            ApacheOperation::Verify => self.verify(false),
+            ApacheOperation::CheckFinalization => self.verify(true),
+            ApacheOperation::PreviewRelease => self.agreeing_majority().map(drop),
+            ApacheOperation::Release => {
+                // The first of them releases ZooKeeper. The others then only set their logs aside.
+                let mut ids = self.agreeing_majority()?;
+                ids.extend(
+                    self.procedure.voters().map(|(id, _)| id).filter(|id| !ids.contains(id)).collect::<Vec<_>>(),
+                );
+                ids.into_iter().try_for_each(|id| self.kedge_on(id, self.release_command(id, false)))
+            }
+        }
+    }
+
+    fn verify(&mut self, is_finalizing: bool) -> Result<(), Failure> {
+        let output = self.compare_with_log(is_finalizing)?;
+        let command = self.last_command.clone();
+        let failure = format!("{command} has failed:\n{}", output.text());
+        match output.code {
+            Some(0) => {
+                self.emit(Event::Result { command, text: output.stdout });
+                Ok(())
+            }
+            // Waiting must not hide a difference.
+            Some(1 | 3) => Err(Failure::Failed(failure)),
+            _ => Err(Failure::NotYet(failure)),
+        }
+    }
+
+    fn release_command(&self, id: BrokerId, is_preview: bool) -> CommandLine {
+        self.commands().release(&Value::Text(self.hosts.assignments()[&id].file(MIGRATION_FILE)), is_preview)
+    }
+
+    /// The stopped controllers whose logs allow the release, if they are a majority. One of them then has every committed record.
+    fn agreeing_majority(&mut self) -> Result<Vec<BrokerId>, Failure> {
+        let (mut agreeing, mut refusals) = (Vec::new(), String::new());
+        for (id, _) in self.procedure.voters() {
+            let words = self.release_command(id, true).arguments();
+            let name = commands::name(&words);
+            match self.ask(id, words)? {
+                Output { code: Some(0), .. } => agreeing.push(id),
+                output => refusals += &format!("\n{name}, on {}:\n{}", self.name_and_host(id), output.text()),
+            }
+        }
+        match agreeing.len() > self.procedure.voters().count() / 2 {
+            true => Ok(agreeing),
+            false => Err(failed(format!("ZooKeeper cannot have the cluster back.{refusals}"))),
+        }
+    }
+}

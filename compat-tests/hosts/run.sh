@@ -2,7 +2,7 @@
 # Runs a scenario of `kedge migrate run` or `kedge rolling` on three temporary hosts with real systemd, sshd and sudo. The hosts are Linux namespaces
 # without access to the outside network, and they are removed on exit.
 #
-#   compat-tests/hosts/run.sh SCENARIO [STEP...]   runs a scenario, or some of its steps: secured, plain, adopted, kinds, containers, rolling or upgrade
+#   compat-tests/hosts/run.sh SCENARIO [STEP...]   runs a scenario, or some of its steps: secured, plain, adopted, kinds, containers, rolling, upgrade or plugins
 #   compat-tests/hosts/run.sh -- COMMAND...        runs COMMAND on the hosts' network; from a shell, `python plain.py STEP` runs one step
 #
 # It requires root, Debian with systemd installed, and `KEDGE_LONG=1 scripts/test.sh --setup`. It downloads sshd, sudo, Ansible and
@@ -80,7 +80,7 @@ case "$$:${1:-}" in
         "${@:2}"
         exit
         ;;
-    *:secured | *:plain | *:adopted | *:kinds | *:containers | *:rolling | *:upgrade) command=(python "$here/$1.py" "${@:2}") ;;
+    *:secured | *:plain | *:adopted | *:kinds | *:containers | *:rolling | *:upgrade | *:plugins) command=(python "$here/$1.py" "${@:2}") ;;
     *:--) command=("${@:2}") ;;
     *) sed -n '2,/^set /s/^# \?//p' "${BASH_SOURCE[0]}" >&2; exit 2 ;;
 esac

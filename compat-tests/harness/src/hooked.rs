@@ -19,8 +19,7 @@ use self::reaper::Reaper;
 use crate::SOON;
 
 /// The option that approves every step of every route, except for the clean-up.
-pub const APPROVE_ALL: &str =
-    "--approve=other-brokers,kraft-brokers,finalize,upgrade-features,stop-brokers,export,start-kraft";
+pub const APPROVE_ALL: &str = "--approve=other-upgrades,raise-protocol,other-brokers,last-broker,kraft-brokers,finalize,upgrade-features,stop-brokers,export,start-kraft";
 const EXAMPLE_HOOK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/dist/run/local-hook.sh");
 /// Counts the starts, and then does what the example does. Neither Ctrl-C nor the [`Reaper`] may come between the start of a node and
 /// the writing of its process ID.

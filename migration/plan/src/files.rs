@@ -127,7 +127,7 @@ pub fn files(layout: &Layout<'_>, inputs: &Inputs<'_>) -> Result<Files, NeedsBro
         files.secret = Some(Secret::new(text("The password for the controller listener", &values)));
     }
     if layout.route == Route::Apache {
-        files.to_do.extend(apache_controllers::to_do(&writer.source));
+        files.to_do.extend(apache_controllers::to_do(&writer));
     }
     files.to_do.extend(jaas_section(&writer));
     files.to_do.extend(super_user(&writer, first));

@@ -362,7 +362,8 @@ fn a_quota_callback_that_a_broker_reports_rules_out_kedge_brokers() {
 
 #[test]
 fn the_handover_is_shown_only_if_the_cluster_ends_on_apache_kafka() {
-    let is_shown = |target| screen::screen(&Plan::for_target(&cluster(3, 3, 9), None, target)).contains("  handover  ");
+    let is_shown =
+        |target| screen::screen(&Plan::for_target(&cluster(3, 3, 9), None, Some(target))).contains("  handover  ");
     assert_eq!([Target::Apache4, Target::Kedge].map(is_shown), [true, false]);
 }
 
@@ -378,7 +379,7 @@ fn the_replacement_of_the_only_voter_counts_as_downtime() {
     let downtime = |cluster: &Cluster, target| {
         let mut layout = layout(cluster, Route::Combined, "").unwrap();
         layout.target = target;
-        let mut plan = Plan::for_target(cluster, Some(Route::Combined), target);
+        let mut plan = Plan::for_target(cluster, Some(Route::Combined), Some(target));
         plan.set_layout(&layout);
         plan.comparison().downtime.to_string()
     };

@@ -73,6 +73,7 @@ impl Run<'_> {
             Planned::Apache4 => self.convert_file(id, "migrate config", &file, APACHE_4),
             Planned::Upgraded
             | Planned::NewProtocol
+            | Planned::Apache3
             | Planned::Original
             | Planned::Stopped
             | Planned::SelfContained

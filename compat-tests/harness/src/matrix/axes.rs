@@ -30,6 +30,8 @@ pub enum Route {
     Combined,
     /// Apache Kafka brokers, with Kedge controllers.
     ApacheBrokers,
+    /// Apache Kafka 3.9 on the brokers and the controllers.
+    Apache,
     /// A conversion of the stopped cluster.
     Offline,
 }
@@ -41,6 +43,7 @@ impl Route {
             Route::Kedge => "kedge",
             Route::Combined => "combined",
             Route::ApacheBrokers => "apache-brokers",
+            Route::Apache => "apache",
             Route::Offline => "offline",
         }
     }
@@ -48,7 +51,9 @@ impl Route {
     fn phases(self) -> &'static [Phase] {
         match self {
             Route::Kedge => &Phase::ALL,
-            Route::Combined | Route::ApacheBrokers => &[Phase::Zookeeper, Phase::Dual, Phase::Back, Phase::Final],
+            Route::Combined | Route::ApacheBrokers | Route::Apache => {
+                &[Phase::Zookeeper, Phase::Dual, Phase::Back, Phase::Final]
+            }
             Route::Offline => &[Phase::Final],
         }
     }
@@ -338,6 +343,9 @@ pub fn tours(seed: u64) -> Vec<Tour> {
         for (peer, template) in [(oldest, &usual), (PEERS[PEERS.len() - 1], &recent)] {
             tours.push(Tour { name: format!("{}-{peer}", route.name()), route, peer: Some(peer), ..template.clone() });
         }
+    }
+    for (peer, template) in [("2.4.1", &usual), ("2.8.2", &usual), ("3.9.2", &recent)] {
+        tours.push(Tour { name: format!("apache-{peer}"), route: Route::Apache, peer: Some(peer), ..template.clone() });
     }
     let mut random = Random::new(seed);
     let mut draw = |n: usize| random.below(n);

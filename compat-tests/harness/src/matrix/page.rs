@@ -77,7 +77,7 @@ fn title(phase: Phase) -> &'static str {
 
 fn rows<'a>(matrix: &'a Matrix, tours: &'a str) -> impl Iterator<Item = &'a [Cell]> {
     let rows = matrix.cells.chunk_by(|left, right| (&left.tour, &left.client) == (&right.tour, &right.client));
-    rows.filter(move |row| row[0].tour.starts_with(tours))
+    rows.filter(move |row| row[0].tour.rsplit_once('-').map_or(&*row[0].tour, |(kind, _)| kind) == tours)
 }
 
 fn spaced(client: &str) -> String {
@@ -156,6 +156,7 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         ("peers-work", answer(matrix, "kafka", peer)),
         ("combined-works", answer(matrix, Route::Combined.name(), client_and_peer)),
         ("apache-brokers-works", answer(matrix, Route::ApacheBrokers.name(), client_and_peer)),
+        ("apache-works", answer(matrix, Route::Apache.name(), client_and_peer)),
         ("offline-works", answer(matrix, Route::Offline.name(), client_and_peer)),
         ("servers-work", answer(matrix, "zookeeper", server)),
         ("clients-work", answer(matrix, "clients", client)),
@@ -167,7 +168,7 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         ("skipped", skipped.map(|(steps, clients)| format!("| {clients} | {steps} |")).collect::<Vec<_>>().join("\n")),
         ("peers", notes.list(matrix, "kafka", |_| "Apache Kafka".to_owned(), peer)),
     ];
-    let routes = [Route::Combined, Route::ApacheBrokers, Route::Offline].map(Route::name);
+    let routes = [Route::Combined, Route::ApacheBrokers, Route::Apache, Route::Offline].map(Route::name);
     parts.extend(routes.map(|route| (route, notes.list(matrix, route, with_peer, client))));
     parts.extend([
         ("successors", notes.list(matrix, "handover", with_peer, client)),

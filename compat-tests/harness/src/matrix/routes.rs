@@ -35,9 +35,12 @@ impl RouteCluster {
         (1..).zip(&mut nodes.brokers).for_each(|(id, broker)| hooked.adopt(id, broker.process()));
         let (first_voter_id, target) = match route {
             Route::Kedge | Route::ApacheBrokers => (FIRST_CONTROLLER_ID, "kedge"),
+            Route::Apache => (FIRST_CONTROLLER_ID, "apache-3 --from unknown-1"),
             Route::Combined => (1, "kedge"),
             Route::Offline => (1, "apache-4"),
         };
+        // The controllers' files refer to it under this name.
+        std::fs::copy(nodes.brokers[0].config().write().unwrap(), hooked.path("unknown-1")).unwrap();
         let options = format!("--route {} --to {target}", route.name());
         hooked.plan(&nodes.connect, (first_voter_id..).zip(&nodes.voter_addresses), &options);
         RouteCluster { hooked, nodes, route }
@@ -51,12 +54,16 @@ impl RouteCluster {
     pub(super) fn enter(&mut self, phase: Phase) {
         let options = match phase {
             Phase::Zookeeper => "--until first-broker",
+            Phase::Dual if self.route == Route::Apache => "--until compare",
+            Phase::Back if self.route == Route::Apache => "--back --until format-controllers",
             Phase::Dual => "--until migrate",
             Phase::Back => "--back --until migrate",
             Phase::Final => "",
             _ => unreachable!("a run does not stop in {phase:?}"),
         };
-        self.hooked.run(&format!("{APPROVE_ALL} {options}"), 0, "");
+        // Apache Kafka's only controller restarts for the finalization.
+        let downtime = if self.route == Route::Apache { "--accept-downtime" } else { "" };
+        self.hooked.run(&format!("{APPROVE_ALL} {options} {downtime}"), 0, "");
         all_in_sync(self.bootstrap());
         if phase == Phase::Final {
             self.nodes.zookeeper.as_mut().expect("every route begins on ZooKeeper").stop_all().unwrap();

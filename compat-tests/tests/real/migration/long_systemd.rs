@@ -56,3 +56,8 @@ fn a_cluster_on_the_last_release_is_upgraded_reconfigured_and_moved() {
 fn a_secured_kafka_2_8_is_upgraded_and_keeps_its_brokers() {
     run_scenario("upgrade");
 }
+
+#[test]
+fn a_secured_kafka_2_8_with_plugins_gets_apache_controllers() {
+    run_scenario("plugins");
+}

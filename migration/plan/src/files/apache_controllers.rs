@@ -6,8 +6,11 @@
 use kedge_config::kraft::{STANDARD_AUTHORIZER, broker_keys};
 use kedge_migration::apache_brokers::{ACL_AUTHORIZER, OLD_ACL_AUTHORIZER};
 
-use super::{AUTHORIZER, writer::Values};
-use crate::{layout::Layout, upgrade::RELEASE};
+use super::{
+    AUTHORIZER,
+    writer::{Values, Writer},
+};
+use crate::{controller_listener::Credentials, layout::Layout, upgrade::RELEASE};
 
 const PRINCIPAL_BUILDER: &str = "principal.builder.class";
 /// The beginnings of the other keys that it does not get. A metrics reporter may expect to run in a broker.
@@ -33,17 +36,22 @@ pub(super) fn takes(key: &str) -> bool {
     key != "port" && broker_keys().all(|it| it != key) && !LEFT_OUT.iter().any(|start| key.starts_with(start))
 }
 
+fn is_acl_authorizer(class: &str) -> bool {
+    [ACL_AUTHORIZER, OLD_ACL_AUTHORIZER].contains(&class)
+}
+
 /// The values that differ from those in the broker's file, which may be that of an older version.
 pub(super) fn replacements(layout: &Layout<'_>, source: &Values) -> Values {
     let mut values = layout.upgrade_lines(layout.first_broker());
     values.retain(|key, _| takes(key));
-    if source.get(AUTHORIZER).is_some_and(|class| [ACL_AUTHORIZER, OLD_ACL_AUTHORIZER].contains(&class.as_str())) {
+    if source.get(AUTHORIZER).is_some_and(|class| is_acl_authorizer(class)) {
         values.insert(AUTHORIZER.to_owned(), STANDARD_AUTHORIZER.to_owned());
     }
     values
 }
 
-pub(super) fn to_do(source: &Values) -> Vec<String> {
+pub(super) fn to_do(writer: &Writer<'_>) -> Vec<String> {
+    let source = &writer.source;
     let install = format!(
         "Unpack Apache Kafka {RELEASE} on each controller's host, and copy the jars of your plugins to its `libs`. Copy the files \
          that the plugins read too. A plugin must work without ZooKeeper."
@@ -54,5 +62,9 @@ pub(super) fn to_do(source: &Values) -> Vec<String> {
              Brokers forward requests with their principals."
         )
     });
-    [install].into_iter().chain(of_listeners).collect()
+    let has_own_authorizer = source.get(AUTHORIZER).is_some_and(|class| !class.is_empty() && !is_acl_authorizer(class));
+    let user = (has_own_authorizer && writer.layout.credentials == Credentials::Generated).then(|| {
+        format!("The nodes log in to the controllers as `{}`. If your authorizer ignores `super.users`, allow that user everything.", writer.user)
+    });
+    [install].into_iter().chain(of_listeners).chain(user).collect()
 }

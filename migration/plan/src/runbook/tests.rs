@@ -9,7 +9,7 @@ use crate::{
     engine::{Engine, Options},
     example_clusters,
     layout::Paths,
-    operations::{ClusterOperation, HostOperation},
+    operations::{ApacheOperation, ClusterOperation, HostOperation},
     state::{Entry, NodeStatus, Nodes, Process, ProcessId},
     steps::{Approval, Phase, Target},
     world::{Action, Event, Failure, World},
@@ -164,7 +164,7 @@ impl World for Recorder<'_> {
     }
 }
 
-/// The code blocks of a step, with their marks, if this voter is released and then leads. Those that only wait are left out.
+/// The code blocks of a step, with their marks, if this voter is released and then leads. Those that only wait or read are left out.
 fn blocks(book: &str, step: StepName, direction: Direction, voter: BrokerId) -> Vec<String> {
     let is_forward = direction == Direction::Forward;
     let sections = book.split("\n## ").flat_map(|section| section.split("\n### Take back"));
@@ -177,13 +177,15 @@ fn blocks(book: &str, step: StepName, direction: Direction, voter: BrokerId) -> 
             None => true,
         })
     };
-    let only_waits = |block: &&str| ["--under-replicated", "handover status"].iter().any(|it| block.contains(it));
+    let only_waits =
+        |block: &&str| ["--under-replicated", "handover status", "apache facts"].iter().any(|it| block.contains(it));
     let blocks = section.unwrap_or_default().split("```sh ").skip(1).map(|rest| rest.split_once("```").unwrap().0);
     blocks.filter(applies).filter(|block| !only_waits(block)).map(str::to_owned).collect()
 }
 
 /// A part of each code block that stands for a deed.
 fn expected(layout: &Layout<'_>, procedure: &Procedure, deed: Deed, written: &mut BTreeSet<BrokerId>) -> Vec<String> {
+    use ApacheOperation as A;
     use HostOperation as H;
     let (id, operation) = match deed {
         Deed::Check(id) => return vec![format!("safe-to-restart {id} ")],
@@ -194,6 +196,15 @@ fn expected(layout: &Layout<'_>, procedure: &Procedure, deed: Deed, written: &mu
             return vec![commands(layout, &Files::default()).of_cluster(it).for_shell("kedge") + end];
         }
         Deed::Operation(Operation::RemoveLeftovers) => return vec!["--topic __kedge_canary".to_owned()],
+        Deed::Operation(Operation::Apache(it)) => {
+            let (part, count) = match it {
+                A::AwaitCopy | A::Verify => ("apache verify", 1),
+                A::CheckFinalization => ("--before-finalize", 1),
+                A::PreviewRelease => ("apache release", layout.voters.len()),
+                A::Release => ("--execute", layout.voters.len()),
+            };
+            return vec![part.to_owned(); count];
+        }
         Deed::Operation(Operation::AwaitRollback) => return Vec::new(),
         Deed::Operation(Operation::Host(id, operation)) => (id, operation),
     };
@@ -207,7 +218,10 @@ fn expected(layout: &Layout<'_>, procedure: &Procedure, deed: Deed, written: &mu
             return parts.iter().filter(|(applies, _)| is_new && *applies).map(|(_, it)| (*it).to_owned()).collect();
         }
         H::WriteSelfContainedFile if procedure.setup_before_clean_up(id) >= Setup::KedgeKraft => &[],
-        H::WriteKraftFile | H::WriteSelfContainedFile => &["--write "],
+        H::WriteKraft3File | H::WriteKraftFile | H::WriteSelfContainedFile => &["--write "],
+        H::PrepareController => &["apache prepare"],
+        H::Format if layout.route == Route::Apache => &["kafka-storage.sh\" format"],
+        H::BackUp if layout.route == Route::Apache => &[],
         H::WriteUpgradeFile => &["-upgrade.properties\""],
         H::WriteProtocolFile => &["inter.broker.protocol.version=3.9"],
         H::Stage => panic!("a plan has no such operation"),
@@ -280,5 +294,15 @@ fn the_runbook_upgrades_as_a_run_does() {
     for cluster in [old, with_old_protocol] {
         let voters = Some([(11, "ctl:9093".to_owned())].into());
         compare(&Layout::new(&cluster, Route::ApacheBrokers, Target::Apache4, voters, Paths::default()).unwrap());
+    }
+}
+
+#[test]
+fn the_runbook_runs_apache_controllers_as_a_run_does() {
+    for (cluster, target) in [((4, 2, 8), Target::Apache3), ((2, 3, 9), Target::Apache4), ((1, 3, 9), Target::Apache3)]
+        .map(|((n_brokers, major, minor), target)| (example_clusters::cluster(n_brokers, major, minor), target))
+    {
+        let voters = Some((11..14).map(|id| (id, format!("ctl{id}:9093"))).collect());
+        compare(&Layout::new(&cluster, Route::Apache, target, voters, Paths::default()).unwrap());
     }
 }

@@ -18,7 +18,7 @@ fn lost_monitoring_is_a_warning_where_brokers_become_kedge() {
         (Route::Offline, Target::Apache4, (0, 0)),
         (Route::Offline, Target::Kedge, (2, 3)),
     ] {
-        let plan = Plan::for_target(&cluster, Some(route), target);
+        let plan = Plan::for_target(&cluster, Some(route), Some(target));
         assert_eq!((plan.exit_code.code(), plan.monitoring.warnings.len()), expected, "{route:?} {target:?}");
     }
     let plan = Plan::new(&cluster, Some(Route::Kedge));

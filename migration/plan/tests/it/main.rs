@@ -1,5 +1,6 @@
 //! Tests of the engine against a simulated cluster.
 
+mod apache_controllers;
 mod rolling;
 mod runs;
 mod simulation;

@@ -1,5 +1,7 @@
 //! A cluster and its hosts, with virtual time. It panics when a run does something unsafe.
 
+mod apache;
+
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -94,6 +96,7 @@ pub(crate) struct Simulation<'a> {
     /// For example, a sidecar of every pod is failing.
     pub is_never_ready: bool,
     pub dns_cache_time: Duration,
+    pub apache: apache::ApacheQuorum,
 }
 
 impl<'a> Simulation<'a> {
@@ -139,6 +142,7 @@ impl<'a> Simulation<'a> {
             full_setup: None,
             is_never_ready: false,
             dns_cache_time: Duration::ZERO,
+            apache: apache::ApacheQuorum::default(),
         };
         procedure.nodes.keys().for_each(|id| simulation.boot(*id));
         if let Some(first) = simulation.voters().first().filter(|_| procedure.rolling.is_some()) {
@@ -219,8 +223,10 @@ impl<'a> Simulation<'a> {
         if self.hosts[&id].process.is_none_or(|process| process.exits_at.is_some()) {
             return;
         }
+        let is_retired = self.procedure.has_apache_controllers()
+            && self.hosts[&id].intent.is_some_and(|it| !self.procedure.nodes[&id].runs_in(it.setup));
         assert!(
-            self.procedure.is_offline() || self.can_do_without(id, |it| self.is_in_sync(it)),
+            self.procedure.is_offline() || is_retired || self.can_do_without(id, |it| self.is_in_sync(it)),
             "node {id} is needed"
         );
         if self.active == id && self.phase == Phase::HandedOver {
@@ -233,8 +239,11 @@ impl<'a> Simulation<'a> {
     }
 
     fn start(&mut self, id: i32, setup: Setup) {
-        let is_allowed =
-            self.procedure.route.map_or_else(|| self.may_roll(id, setup), |route| self.may_run(id, setup, route));
+        let is_allowed = match self.procedure.route {
+            None => self.may_roll(id, setup),
+            Some(Route::Apache) => self.may_run_with_apache_controllers(id, setup),
+            Some(route) => self.may_run(id, setup, route),
+        };
         assert!(is_allowed, "node {id} cannot run {setup:?} in {:?}", self.phase);
         assert!(self.hosts[&id].process.is_none() || self.runs(id, setup), "node {id} still runs");
         self.host(id).configured = setup;
@@ -243,6 +252,9 @@ impl<'a> Simulation<'a> {
             self.released.take_if(|released| *released == id && is_kedge);
             self.boot(id);
             self.host(id).starts += usize::from(self.hosts[&id].process.is_some());
+        }
+        if self.procedure.has_apache_controllers() && self.procedure.nodes[&id].runs_in(setup) {
+            self.advance_apache_quorum();
         }
     }
 
@@ -280,7 +292,7 @@ impl<'a> Simulation<'a> {
             (Setup::Apache4 | Setup::KedgeKraft, _) => self.phase >= Phase::Final,
             (Setup::SelfContained, route) => self.is_upgraded || route == Route::Offline,
             (Setup::Stopped | Setup::Migration, _) => true,
-            (Setup::Changed | Setup::Other, _) => false,
+            (Setup::Apache3 | Setup::Changed | Setup::Other, _) => false,
         }
     }
 
@@ -338,6 +350,11 @@ impl<'a> Simulation<'a> {
             Operation::Host(_, HostOperation::UpgradeFeatures) => {
                 assert!(all_have(Setup::Apache4) || all_have(Setup::Changed));
                 self.is_upgraded = true;
+            }
+            Operation::Host(id, it @ (HostOperation::PrepareController | HostOperation::Format))
+                if self.procedure.has_apache_controllers() =>
+            {
+                self.apply_to_controller(id, it);
             }
             Operation::Host(id, HostOperation::Stage) => self.host(id).is_staged = true,
             Operation::Host(_, HostOperation::BackUp) => assert!(!self.is_upgraded),
@@ -412,8 +429,9 @@ impl World for Simulation<'_> {
     }
 
     fn cluster(&mut self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
-        assert!(has_quorum || self.phase == Phase::ZooKeeper);
+        assert!(has_quorum || self.phase == Phase::ZooKeeper || self.procedure.has_apache_controllers());
         if has_quorum
+            && !self.procedure.has_apache_controllers()
             && self.procedure.voters().next().is_some()
             && self.voters().iter().filter(|id| self.seems_in_sync(**id)).count() < 2
         {
@@ -437,7 +455,8 @@ impl World for Simulation<'_> {
     }
 
     fn check_in_sync(&mut self, id: i32, _: bool) -> Result<(), Failure> {
-        if self.seems_in_sync(id) { Ok(()) } else { Err(Failure::NotYet("not in sync".to_owned())) }
+        let can_catch_up = self.has_controller() || self.voters().contains(&id);
+        if self.seems_in_sync(id) && can_catch_up { Ok(()) } else { Err(Failure::NotYet("not in sync".to_owned())) }
     }
 
     fn check_ready(&mut self, _: i32) -> Result<(), Failure> {
@@ -449,7 +468,10 @@ impl World for Simulation<'_> {
     }
 
     fn execute(&mut self, operation: Operation) -> Result<(), Failure> {
-        self.change(|it| it.apply(operation))
+        match operation {
+            Operation::Apache(operation) => self.execute_with_apache_quorum(operation),
+            _ => self.change(|it| it.apply(operation)),
+        }
     }
 
     fn canary(&mut self) -> CanaryTotals {

@@ -110,6 +110,7 @@ fn command_of(operation: Operation) -> Option<(Command, State)> {
             // These change nothing in the cluster, and a run has its own checks after each task.
             C::Rehearse | C::Preflight | C::Verify | C::CheckApache4 | C::BackUp | C::Report => None,
             C::PreviewRollback | C::PreviewFinalize | C::PreviewHandover | C::PreviewTake => None,
+            C::ApachePreflight => panic!("no task has Apache Kafka's controllers migrate"),
             // The guard rails would put the migration on hold under the faults.
             C::MonitorOn | C::MonitorOff => None,
             // The controllers of a run do that every two seconds.
@@ -124,10 +125,12 @@ fn command_of(operation: Operation) -> Option<(Command, State)> {
             H::BackUp | H::PreviewFeatures | H::UpgradeFeatures => panic!("no task upgrades the features"),
             H::WriteUpgradeFile | H::WriteProtocolFile => panic!("no task upgrades Apache Kafka"),
             H::WriteSelfContainedFile => panic!("no task cleans up"),
+            H::WriteKraft3File | H::PrepareController => panic!("no task has Apache Kafka's controllers migrate"),
             H::Stage => panic!("no task is a rolling operation"),
         },
         // The state `Prepared` includes that.
         Operation::AwaitRollback => None,
+        Operation::Apache(_) => panic!("no task has Apache Kafka's controllers migrate"),
         Operation::RemoveLeftovers => panic!("no task cleans up"),
     }
 }

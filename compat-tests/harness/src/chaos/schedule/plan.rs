@@ -82,7 +82,7 @@ fn procedure(scenario: &Scenario, target: Target) -> Procedure {
         (scenario::Route::ApacheBrokers, _) => Route::ApacheBrokers,
         (scenario::Route::Offline, Target::Kedge) => Route::Offline,
         // An offline plan has no handover, but its result is a cluster of combined nodes.
-        (scenario::Route::Combined, _) | (scenario::Route::Offline, Target::Apache4) => Route::Combined,
+        (scenario::Route::Combined, _) | (scenario::Route::Offline, _) => Route::Combined,
     };
     let size = scenario.brokers as i32;
     // The brokers of a secured run have their credentials from the start, so security adds no step.

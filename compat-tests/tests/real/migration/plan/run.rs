@@ -4,6 +4,8 @@ mod apache_cluster;
 #[cfg(feature = "long")]
 mod long;
 #[cfg(feature = "long")]
+mod long_apache_controllers;
+#[cfg(feature = "long")]
 mod long_upgrade;
 
 use std::{fs, path::Path};

@@ -633,7 +633,7 @@ codes! {
          its disks.",
         "Check the node ID in the new file before you start the node.";
     pub ZOOKEEPER_TOO_OLD 940 Block, "ZooKeeper servers that are too old for Apache Kafka 3.9",
-        "The route apache-brokers upgrades the brokers to Apache Kafka 3.9, which needs ZooKeeper 3.5 or later.",
+        "The plan upgrades the brokers to Apache Kafka 3.9, which needs ZooKeeper 3.5 or later.",
         "Upgrade ZooKeeper to 3.8.3 or later, or take another route.";
     pub ZOOKEEPER_UNTESTED 941 Warn, "ZooKeeper servers that may be older than Apache Kafka 3.9 asks for",
         "Apache Kafka's upgrade notes ask for ZooKeeper 3.8.3 or later. Its ZooKeeper client also supports 3.5 to \

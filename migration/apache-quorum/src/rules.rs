@@ -9,9 +9,11 @@ use kedge_migration::{
     handover::ClusterFacts,
     node_api::ProblemView,
     rollback,
+    verify::ZnodeSummary,
 };
 use kedge_zookeeper::{apache_quorum::Hold, store::can_hold};
 
+const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 const RESYNC: &str = "Restart the active controller, or all of them one at a time. After an election, Apache Kafka writes all metadata \
     to ZooKeeper again. If that does not help, see \"If Apache Kafka fails\" in docs/apache-controllers.md.";
 
@@ -123,6 +125,15 @@ pub(crate) fn kraft_brokers(image: &Image) -> Option<ProblemView> {
 pub(crate) fn losses(image: &Image) -> Option<ProblemView> {
     let fix = "Start the controllers again, and delete this metadata.";
     problem(codes::WOULD_BE_LOST, rollback::losses(image, |record| can_hold(record) != Held::No), fix)
+}
+
+/// Removes what always differs under Apache Kafka's dual-write, and loses nothing.
+pub(crate) fn without_known_differences(mut tree: ZnodeSummary, image: &Image) -> ZnodeSummary {
+    // ZkMigrationClient.writeProducerId stores the next block as if it were in use. A rollback then skips those IDs.
+    if tree.next_producer_id.checked_sub(image.next_producer_id) == Some(PRODUCER_ID_BLOCK_SIZE) {
+        tree.next_producer_id = image.next_producer_id;
+    }
+    tree
 }
 
 /// Above every epoch that a broker has seen, or that a partition's znode has.

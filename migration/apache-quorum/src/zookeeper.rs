@@ -15,7 +15,7 @@ use kedge_zookeeper::{
     apache_quorum::{self, ReadHold},
 };
 
-use crate::Error;
+use crate::{Error, rules};
 
 /// How long a read that fails is repeated.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
@@ -52,7 +52,8 @@ impl ZooKeeper {
 
     /// `moved` says that the log has changed while ZooKeeper was read.
     pub(crate) fn compare(&self, summary: &Summary, image: &Image, moved: bool) -> Proof {
-        let proof = verify::compare(&tree::with_passwords(summary, &self.encoder), image, moved);
+        let tree = rules::without_known_differences(tree::with_passwords(summary, &self.encoder), image);
+        let proof = verify::compare(&tree, image, moved);
         Proof { zookeeper_client: Some(self.place.client()), ..proof }
     }
 

@@ -1,5 +1,6 @@
 //! Tests the plans for made-up clusters. `compat-tests` follows the runbooks on real ones.
 
+mod apache_controllers;
 mod monitoring;
 mod upgrade;
 
@@ -126,7 +127,7 @@ fn the_recommendation_follows_the_release_the_size_and_the_obstacles() {
     let mut with_plugin = cluster(3, 3, 9);
     with_plugin.problems.push(Problem::new(codes::UNSUPPORTED_SETTINGS, ["broker 1".to_owned()]));
     let exit_codes = [None, Some(Route::Kedge)].map(|route| Plan::new(&with_plugin, route).exit_code.code());
-    assert_eq!((recommended(&with_plugin), exit_codes), (Route::Offline, [0, 3]));
+    assert_eq!((recommended(&with_plugin), exit_codes), (Route::Apache, [0, 3]));
 
     let mut with_dead_broker = Cluster { down_brokers: vec![4], ..cluster(1, 3, 9) };
     with_dead_broker.problems.push(Problem::new(codes::DEAD_BROKER, ["broker 4".to_owned()]));
@@ -238,14 +239,14 @@ fn the_nodes_of_every_route_agree_on_the_controller_listener_with_every_protocol
              listener.security.protocol.map=NODES:{protocol}\nsasl.enabled.mechanisms=PLAIN\n\
              sasl.mechanism.inter.broker.protocol=PLAIN\n"
         );
-        for route in [Route::Kedge, Route::ApacheBrokers, Route::Combined, Route::Offline] {
+        for route in [Route::Kedge, Route::ApacheBrokers, Route::Apache, Route::Combined, Route::Offline] {
             let voters = if route.has_separate_controllers() { "3001@ctl1:9093" } else { "1@kafka1:9093" };
             let layout = layout(&cluster, route, voters).unwrap();
             let files = files_of(&layout, Some(&original)).unwrap();
             let broker = original.clone() + files.texts.get("broker-1-additions.properties").map_or("", String::as_str);
             let zookeeper_broker = ZooKeeperBroker::read(&Properties::parse(&broker).unwrap()).unwrap();
             let controller = match route {
-                Route::Kedge | Route::ApacheBrokers => load(&files.texts["controller-3001.properties"]),
+                Route::Kedge | Route::ApacheBrokers | Route::Apache => load(&files.texts["controller-3001.properties"]),
                 Route::Combined => load(&broker).added_controller(&layout.voters).unwrap(),
                 Route::Offline => load(&zookeeper_broker.convert(1, &Role::Broker, &layout.voters).unwrap().text()),
             };

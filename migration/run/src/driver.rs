@@ -103,6 +103,7 @@ pub struct Driver<'a> {
     /// The results of tasks that several operations need.
     bundle: Option<String>,
     feature_levels: Option<String>,
+    agreeing_voters: Option<Vec<BrokerId>>,
 }
 
 fn failed(error: impl ToString) -> Failure {
@@ -167,6 +168,7 @@ impl<'a> Driver<'a> {
             last_command: String::new(),
             bundle: None,
             feature_levels: None,
+            agreeing_voters: None,
         })))
     }
 

@@ -58,3 +58,13 @@ fn no_node_gets_a_file_for_apache_kafka_4_during_the_migration() {
     };
     assert_eq!([ZkMigrationState::Migration, ZkMigrationState::PostMigration].map(is_blocked), [true, false]);
 }
+
+#[test]
+fn zookeeper_may_skip_one_block_of_producer_ids_but_not_repeat_one() {
+    let mut image = image(ZkMigrationState::Migration, &[]);
+    image.next_producer_id = 6000;
+    let compared = |next_producer_id| {
+        without_known_differences(ZnodeSummary { next_producer_id, ..Default::default() }, &image).next_producer_id
+    };
+    assert_eq!([5000, 6000, 7000, 8000].map(compared), [5000, 6000, 6000, 8000]);
+}

@@ -216,6 +216,10 @@ impl Writer<'_> {
                 .any(|end| key.ends_with(end))
             {
                 values.insert(key.clone(), value.clone());
+            } else if self.layout.route == Route::Apache {
+                self.to_do.push(format!(
+                    "Copy `{key}` to each controller's file. If it is a secret, first restrict who can read them."
+                ));
             }
         }
         values

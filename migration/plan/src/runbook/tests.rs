@@ -153,6 +153,9 @@ impl World for Recorder<'_> {
             Operation::Cluster(ClusterOperation::Rollback) => Phase::ZooKeeper,
             Operation::Cluster(ClusterOperation::Start) => Phase::Dual,
             Operation::Cluster(ClusterOperation::Finalize | ClusterOperation::Take) => Phase::Final,
+            Operation::Apache(ApacheOperation::Release) => Phase::ZooKeeper,
+            Operation::Apache(ApacheOperation::AwaitCopy) => Phase::Dual,
+            Operation::Apache(ApacheOperation::CheckFinalization) => Phase::Final,
             Operation::Cluster(ClusterOperation::HandOver) => Phase::HandedOver,
             _ => self.status.phase,
         };
@@ -259,6 +262,15 @@ fn compare(layout: &Layout<'_>) {
     for (step, direction, mut deeds) in forward.steps.into_iter().chain(steps_back) {
         // A person learns which voter to check only from the release.
         deeds.sort_by_key(|deed| !matches!(deed, Deed::Operation(Operation::Cluster(ClusterOperation::Release(_)))));
+        if layout.route == Route::Apache && direction == Direction::Back && step.enters_migration_mode() {
+            // A run takes the brokers back in the order 2, 3, … and 1. The runbook begins with the one that it has restarted last.
+            let last = layout.cluster.brokers.len() as BrokerId;
+            for deed in &mut deeds {
+                if let Deed::Check(id @ 2..) | Deed::Stop(id @ 2..) | Deed::Start(id @ 2..) = deed {
+                    *id = if *id == 2 { last } else { *id - 1 };
+                }
+            }
+        }
         let mut blocks = blocks(&book, step, direction, first_voter);
         if step == StepName::StartControllers {
             // A person finishes one host before the next, and a run formats all controllers before it starts one.

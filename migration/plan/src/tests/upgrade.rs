@@ -106,7 +106,10 @@ fn the_upgrade_is_recommended_only_if_kedge_cannot_replace_the_brokers() {
     assert_eq!(plan.recommended, Route::Combined);
     let costs = plan.routes.iter().map(|it| (it.restarts, it.old_version_lost_at.unwrap())).collect::<Vec<_>>();
     use StepName as S;
-    assert_eq!(costs, [(12, S::RaiseProtocol), (3, S::Finalize), (3, S::Finalize), (3, S::StartKraft)]);
+    assert_eq!(
+        costs,
+        [(12, S::RaiseProtocol), (12, S::RaiseProtocol), (3, S::Finalize), (3, S::Finalize), (3, S::StartKraft)]
+    );
     cluster.refusals.push(crate::cluster::Refusal { text: "a quota callback".to_owned(), concerns_controllers: false });
     assert_eq!(Plan::new(&cluster, None).recommended, Route::ApacheBrokers);
 

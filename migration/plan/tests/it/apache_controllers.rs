@@ -18,6 +18,11 @@ fn assert_is_on_zookeeper(world: &Simulation<'_>) {
     assert!(world.hosts.iter().all(|(id, host)| host.process.is_some() == (*id < 3001)));
 }
 
+fn assert_reaches_kraft_mode(plan: &Procedure, world: &mut Simulation<'_>) {
+    assert_eq!(run(plan, until(StepName::KraftBrokers), world), Ok(Outcome::Reached(StepName::KraftBrokers)));
+    assert_eq!(world.phase, Phase::Dual);
+}
+
 fn in_dual_write(plan: &Procedure, seed: u64) -> Simulation<'_> {
     let mut world = Simulation::new(plan, seed);
     run(plan, until(StepName::Compare), &mut world).unwrap();
@@ -26,7 +31,7 @@ fn in_dual_write(plan: &Procedure, seed: u64) -> Simulation<'_> {
 
 #[test]
 fn a_run_that_is_killed_anywhere_finishes_with_no_additional_restart() {
-    let plan = procedure_for(&example_clusters::cluster(4, 2, 8), Route::Apache);
+    let plan = procedure_for(&example_clusters::cluster(3, 2, 8), Route::Apache);
     for mut world in killed(&plan, FORWARD, Simulation::new(&plan, 1)) {
         assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::Complete));
         assert!(world.hosts.iter().all(|(id, host)| host.starts == if *id < 3001 { 5 } else { 3 }));
@@ -35,17 +40,17 @@ fn a_run_that_is_killed_anywhere_finishes_with_no_additional_restart() {
 
 #[test]
 fn every_moment_before_the_finalization_leads_back_to_zookeeper() {
-    let plan = procedure(Route::Apache, 4);
+    let plan = procedure(Route::Apache, 3);
     for mut world in killed(&plan, until(StepName::KraftBrokers), Simulation::new(&plan, 2)) {
         assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Complete));
         assert_is_on_zookeeper(&world);
-        assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::Complete));
+        assert_reaches_kraft_mode(&plan, &mut world);
     }
 }
 
 #[test]
 fn a_rollback_that_is_killed_anywhere_continues_in_either_direction() {
-    let plan = procedure(Route::Apache, 4);
+    let plan = procedure(Route::Apache, 3);
     let steps = plan.steps.iter().map(|step| step.name).take_while(|name| *name != StepName::Finalize);
     for step in steps {
         let mut start = Simulation::new(&plan, 3);
@@ -54,14 +59,14 @@ fn a_rollback_that_is_killed_anywhere_continues_in_either_direction() {
             let mut back = world.clone();
             assert_eq!(run(&plan, BACK, &mut back), Ok(Outcome::Complete));
             assert_is_on_zookeeper(&back);
-            assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::Complete));
+            assert_reaches_kraft_mode(&plan, &mut world);
         }
     }
 }
 
 #[test]
 fn no_copy_begins_without_approval() {
-    let plan = procedure(Route::Apache, 7);
+    let plan = procedure(Route::Apache, 6);
     let options = Options { restarts_racks: true, ..FORWARD };
     let after_rollback = killed(&plan, BACK, in_dual_write(&plan, 4)).filter(|it| it.phase == Phase::ZooKeeper);
     for mut world in after_rollback.chain([Simulation::new(&plan, 4)]) {

@@ -2,11 +2,13 @@
 //!
 //! `kedge_apache_quorum` has the argument for their safety. Its part that concerns several hosts is [`Driver::agreeing_majority`].
 
+use std::collections::BTreeMap;
+
 use kedge_files::names::run::{MIGRATION_FILE, PROOF_FILE};
 use kedge_metadata_state::BrokerId;
 use kedge_migration::handover::ClusterFacts;
 use kedge_plan::{
-    commands::{self, CommandLine, Commands, Value},
+    commands::{CommandLine, Commands, Value},
     operations::ApacheOperation,
     state::Process,
     world::{Event, Failure, World as _},
@@ -57,10 +59,10 @@ impl Driver<'_> {
             }
             ApacheOperation::Verify => self.verify(false),
             ApacheOperation::CheckFinalization => self.verify(true),
-            ApacheOperation::PreviewRelease => self.agreeing_majority().map(drop),
+            ApacheOperation::PreviewRelease => self.agreeing_majority().map(|ids| self.agreeing_voters = Some(ids)),
             ApacheOperation::Release => {
                 // The first of them releases ZooKeeper. The others then only set their logs aside.
-                let mut ids = self.agreeing_majority()?;
+                let mut ids = self.agreeing_voters.take().map_or_else(|| self.agreeing_majority(), Ok)?;
                 ids.extend(
                     self.procedure.voters().map(|(id, _)| id).filter(|id| !ids.contains(id)).collect::<Vec<_>>(),
                 );
@@ -88,20 +90,21 @@ impl Driver<'_> {
         self.commands().release(&Value::Text(self.hosts.assignments()[&id].file(MIGRATION_FILE)), is_preview)
     }
 
-    /// The stopped controllers whose logs allow the release, if they are a majority. One of them then has every committed record.
+    /// A majority of the stopped controllers, whose logs allow the release. One of them has every committed record.
     fn agreeing_majority(&mut self) -> Result<Vec<BrokerId>, Failure> {
-        let (mut agreeing, mut refusals) = (Vec::new(), String::new());
+        let mut agreeing = Vec::new();
+        let mut refusals: BTreeMap<String, Vec<BrokerId>> = BTreeMap::new();
         for (id, _) in self.procedure.voters() {
-            let words = self.release_command(id, true).arguments();
-            let name = commands::name(&words);
-            match self.ask(id, words)? {
+            match self.ask(id, self.release_command(id, true).arguments())? {
                 Output { code: Some(0), .. } => agreeing.push(id),
-                output => refusals += &format!("\n{name}, on {}:\n{}", self.name_and_host(id), output.text()),
+                output => refusals.entry(output.text()).or_default().push(id),
+            }
+            // The cluster has no controller meanwhile.
+            if agreeing.len() > self.procedure.voters().count() / 2 {
+                return Ok(agreeing);
             }
         }
-        match agreeing.len() > self.procedure.voters().count() / 2 {
-            true => Ok(agreeing),
-            false => Err(failed(format!("ZooKeeper cannot have the cluster back.{refusals}"))),
-        }
+        let lines = refusals.iter().map(|(text, ids)| format!("\nOn {}:\n{text}", self.procedure.node_names(ids)));
+        Err(failed(format!("ZooKeeper cannot have the cluster back.{}", lines.collect::<Vec<_>>().concat())))
     }
 }

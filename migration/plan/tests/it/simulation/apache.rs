@@ -50,7 +50,7 @@ impl Simulation<'_> {
             (Setup::Original, true) => self.hosts.values().all(|host| host.configured <= Setup::Migration),
             (Setup::Migration, true) => {
                 self.apache.formatted.contains(&id)
-                    && (self.phase == Phase::ZooKeeper || self.apache.with_log.contains(&id))
+                    && (self.phase == Phase::ZooKeeper || self.apache.with_log.len() > 1)
             }
             (Setup::Apache3, true) => all_have(self.brokers(), Setup::Apache3),
             (Setup::Apache3, false) => self.phase >= Phase::Dual,

@@ -84,7 +84,7 @@ def a_missing_plugin_changes_nothing():
         (host.root / "opt/kedge/bin").mkdir(parents=True, exist_ok=True)
         succeed("cp", os.environ["KEDGE_BIN"], host.root / "opt/kedge/bin/kedge")
     install_plugins("opt/kafka-3.9", HOSTS[:2])
-    assert "TeamPlugins" in run("", code=3)
+    assert "controller 3003 on kafka3: Apache Kafka 3.9 would not start" in run("", code=3)
     install_plugins("opt/kafka-3.9")
 
 

@@ -73,7 +73,7 @@ pub async fn apache_leader(connector: &SharedConnector, addresses: &[String]) ->
     join_all(addresses.iter().map(ask)).await.into_iter().flatten().next()
 }
 
-/// Whether a broker in migration mode forwards requests to a quorum, or is the controller. It only validates a new topic.
+/// Whether a broker gets an answer to a request that it forwards to its controller. It only validates a new topic.
 pub async fn has_controller(connector: &SharedConnector, address: &str) -> Result<bool, ToolError> {
     let topic = CreatableTopic {
         name: canary::TOPIC.to_owned(),
@@ -84,8 +84,9 @@ pub async fn has_controller(connector: &SharedConnector, address: &str) -> Resul
     let request =
         CreateTopicsRequest { topics: vec![topic], timeout_ms: VOTER_TIMEOUT.as_millis() as i32, validate_only: true };
     let mut link = Link::open(connector, address, VOTER_LIMIT).await.map_err(ToolError::new)?;
-    let response = link.call(&request).await.map_err(ToolError::new)?;
-    Ok(response.topics.iter().all(|topic| topic.error_code != ErrorCode::NOT_CONTROLLER.0))
+    // A broker that knows no controller keeps the request until it does.
+    let response = link.call(&request).await;
+    Ok(response.is_ok_and(|it| it.topics.iter().all(|topic| topic.error_code != ErrorCode::NOT_CONTROLLER.0)))
 }
 
 async fn ask_apache_kafka(connector: &SharedConnector, address: &str) -> Result<Answer, IdentifyError> {

@@ -104,10 +104,15 @@ impl Quorum {
             return Ok(Finding::refused(rules::not_copied(&before.image, hold, &expected)));
         }
         let end_offset = before.end.end_offset;
-        if let Err(written_offset) = self.wait_for_dual_write(end_offset - 1).await? {
-            return Ok(Finding::refused(rules::stalled(written_offset, end_offset)));
-        }
+        let reached = self.wait_for_dual_write(end_offset - 1).await?;
         let summary = self.zookeeper.read_summary().await?;
+        if let Err(written_offset) = reached {
+            // One of the differences may be what dual-write cannot get past.
+            let proof = self.zookeeper.compare(&summary, &before.image, false);
+            let problems = [rules::stalled(written_offset, end_offset)].into_iter().chain(rules::losses(&before.image));
+            let proof = Some(Proof { verdict: Verdict::NotComparable, ..proof });
+            return Ok(Finding { proof, problems: problems.collect(), ..Finding::default() });
+        }
         // `/migration` gets the offset of a change only after its znodes, so ZooKeeper may have shown the next change too.
         let seen_offset = self.hold().await?.written_offset.unwrap_or_default();
         let written_offset = self.wait_for_dual_write(seen_offset + 1).await?.unwrap_or_else(|offset| offset);
@@ -117,9 +122,10 @@ impl Quorum {
         }
         let moved = summarize(&before.image) != summarize(&after.image);
         let mut finding = Finding::compared(self.zookeeper.compare(&summary, &after.image, moved));
-        if is_finalizing {
-            finding.problems.extend(rules::left_behind(&after.image, summary.brokers.keys().copied()));
-        }
+        finding.problems.extend(match is_finalizing {
+            true => rules::left_behind(&after.image, summary.brokers.keys().copied()),
+            false => rules::losses(&after.image),
+        });
         Ok(finding)
     }
 
@@ -158,20 +164,21 @@ impl Quorum {
         if let Some(problem) = log.as_ref().and_then(|log| rules::finalized(&log.image)) {
             return Ok(Finding::refused(problem));
         }
-        let (mut finding, mut epoch) = (Finding::default(), 0);
+        let (mut finding, mut epoch, mut uneven) = (Finding::default(), 0, Vec::new());
         if let Some(log) = log.filter(|_| !read.hold.is_free()) {
             if let Some(problem) = rules::kraft_brokers(&log.image) {
                 return Ok(Finding::refused(problem));
             }
             let summary = self.zookeeper.read_summary().await?;
             epoch = rules::next_epoch(read.hold, log.end.leader_epoch, summary.highest_stamp());
+            uneven = rules::uneven_partitions(&summary, &log.image);
             finding = self.compare_stopped(read.hold, &log, &summary);
         }
         if accepts_loss {
             finding.problems.iter_mut().for_each(|problem| problem.is_blocking = false);
         }
         if let Some(now_ms) = now_ms.filter(|_| accepts_loss || finding.is_clear()) {
-            self.zookeeper.release(&read, epoch).await?;
+            self.zookeeper.release(&read, epoch, &uneven).await?;
             finding.has_released = !read.hold.is_free();
             finding.set_aside = self.controller.set_aside(now_ms)?;
         }

@@ -10,7 +10,7 @@
 //! and only while no controller runs, because a running one could commit another change in between. One voter's log may lack the last
 //! records. But every majority has a voter with all of them, so the caller releases only if a majority of the logs equals ZooKeeper.
 //!
-//! One transaction then deletes `/controller` and `/migration`, and raises `/controller_epoch`. Apache Kafka stamps the partitions' znodes
+//! The partitions' znodes then get the epochs that the running brokers accept. One transaction deletes `/controller` and `/migration`, and raises `/controller_epoch`. Apache Kafka stamps the partitions' znodes
 //! with its Raft epoch, and a ZooKeeper controller with a lower epoch refuses to change them (KAFKA-20488). If `/migration` stayed, a new
 //! quorum would skip the copy, and then erase the metadata in ZooKeeper (KAFKA-17146).
 //!

@@ -11,7 +11,11 @@ use kedge_migration::{
     rollback,
     verify::ZnodeSummary,
 };
-use kedge_zookeeper::{apache_quorum::Hold, store::can_hold};
+use kedge_tree_reader::Summary;
+use kedge_zookeeper::{
+    apache_quorum::{Epochs, Hold},
+    store::can_hold,
+};
 
 const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
 const RESYNC: &str = "Restart the active controller, or all of them one at a time. After an election, Apache Kafka writes all metadata \
@@ -123,17 +127,48 @@ pub(crate) fn kraft_brokers(image: &Image) -> Option<ProblemView> {
 }
 
 pub(crate) fn losses(image: &Image) -> Option<ProblemView> {
-    let fix = "Start the controllers again, and delete this metadata.";
+    let fix = "Delete it while the controllers run, through a broker in KRaft mode or with --bootstrap-controller. While it exists, \
+        Apache Kafka cannot resume dual-write after an election.";
     problem(codes::WOULD_BE_LOST, rollback::losses(image, |record| can_hold(record) != Held::No), fix)
 }
 
-/// Removes what always differs under Apache Kafka's dual-write, and loses nothing.
+/// Removes the differences that lose nothing.
 pub(crate) fn without_known_differences(mut tree: ZnodeSummary, image: &Image) -> ZnodeSummary {
+    // An interrupted rollback has raised these leader epochs. See `uneven_partitions`.
+    for (name, topic) in &mut tree.topics {
+        for (id, partition) in &mut topic.partitions {
+            let in_log = image.topics.get(name).and_then(|topic| topic.partitions.get(id));
+            if let Some(in_log) = in_log.filter(|it| it.leader_epoch.checked_add(1) == Some(partition.leader_epoch)) {
+                partition.leader_epoch = in_log.leader_epoch;
+            }
+        }
+    }
     // ZkMigrationClient.writeProducerId stores the next block as if it were in use. A rollback then skips those IDs.
     if tree.next_producer_id.checked_sub(image.next_producer_id) == Some(PRODUCER_ID_BLOCK_SIZE) {
         tree.next_producer_id = image.next_producer_id;
     }
     tree
+}
+
+/// The partitions whose brokers could not work with ZooKeeper's controller, and the epochs with which they can.
+///
+/// In ZooKeeper mode, the partition epoch is the dataVersion of the `state` znode. Dual-write merges some changes and repeats others, so
+/// that differs from the epoch that the brokers have. If it is lower, they ignore the controller. If it is higher, it rejects their ISR
+/// changes. They take a new partition epoch only with a new leader epoch, and only if it is not lower than theirs.
+pub(crate) fn uneven_partitions(summary: &Summary, image: &Image) -> Vec<Epochs> {
+    let in_both = summary.topics.iter().filter_map(|(name, topic)| Some((topic, image.topics.get(name)?)));
+    let partitions = in_both.flat_map(|(topic, in_log)| {
+        topic.partitions.iter().filter_map(move |(id, partition)| {
+            let (state, own) = (partition.state.as_ref()?, in_log.partitions.get(id)?);
+            ((state.leader_epoch, state.zk_version) != (own.leader_epoch, own.partition_epoch)).then(|| Epochs {
+                topic: in_log.name.clone(),
+                partition_id: *id,
+                leader_epoch: own.leader_epoch.saturating_add(1),
+                partition_epoch: own.partition_epoch.saturating_add(1),
+            })
+        })
+    });
+    partitions.collect()
 }
 
 /// Above every epoch that a broker has seen, or that a partition's znode has.

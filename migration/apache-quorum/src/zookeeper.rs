@@ -12,7 +12,7 @@ use kedge_security::{
 use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
     ExistingChroot,
-    apache_quorum::{self, ReadHold},
+    apache_quorum::{self, Epochs, ReadHold},
 };
 
 use crate::{Error, rules};
@@ -42,8 +42,13 @@ impl ZooKeeper {
         Ok(apache_quorum::read_hold(&ExistingChroot(self.place.tree.clone())).await?)
     }
 
-    pub(crate) async fn release(&self, read: &ReadHold, epoch: i32) -> Result<(), Error> {
-        Ok(apache_quorum::release(&ExistingChroot(self.place.tree.clone()), read, epoch).await?)
+    /// A broker that is the controller is left alone, because it knows the versions of the partitions' znodes.
+    pub(crate) async fn release(&self, read: &ReadHold, epoch: i32, uneven: &[Epochs]) -> Result<(), Error> {
+        let connector = ExistingChroot(self.place.tree.clone());
+        if read.hold.claim_epoch.is_some() {
+            apache_quorum::raise_epochs(&connector, read, uneven).await?;
+        }
+        Ok(apache_quorum::release(&connector, read, epoch).await?)
     }
 
     pub(crate) async fn read_summary(&self) -> Result<Summary, Error> {

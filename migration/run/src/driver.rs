@@ -97,6 +97,8 @@ pub struct Driver<'a> {
     runtime: Runtime,
     canary: Option<Canary>,
     began: Instant,
+    /// Since when the node that is waited for has not been in sync.
+    behind_since: Option<Instant>,
     /// Each warning is printed once, and a repeated command too.
     warnings: BTreeSet<String>,
     last_command: String,
@@ -164,6 +166,7 @@ impl<'a> Driver<'a> {
                 .map_err(failed)?,
             canary: None,
             began: Instant::now(),
+            behind_since: None,
             warnings: BTreeSet::new(),
             last_command: String::new(),
             bundle: None,
@@ -560,12 +563,8 @@ impl World for Driver<'_> {
 
     fn check_in_sync(&mut self, id: BrokerId, has_quorum: bool) -> Result<(), Failure> {
         let needs_followers = self.procedure.rolling.is_some() && !self.is_going_back();
-        match self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum, needs_followers)) {
-            Err(failure) if has_quorum && self.procedure.has_apache_controllers() => {
-                Err(self.runtime.block_on(self.cluster.explain(failure)))
-            }
-            result => result,
-        }
+        let result = self.runtime.block_on(self.cluster.check_in_sync(id, has_quorum, needs_followers));
+        if has_quorum && self.procedure.has_apache_controllers() { self.explain_long_wait(result) } else { result }
     }
 
     fn check_ready(&mut self, id: BrokerId) -> Result<(), Failure> {

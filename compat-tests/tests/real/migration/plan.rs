@@ -127,6 +127,11 @@ impl Stage {
                     let tool = tool.of_version(ClassPath::Kafka4_4_0).args(expanded(runbook, arguments));
                     tool.run().unwrap().success().unwrap();
                 }
+                _ if block.attribute("storage").is_some() => {
+                    let (_, arguments) = block.text.split_once("kafka-storage.sh\" ").unwrap();
+                    let tool = JavaTool::new(&self.site, "kafka.tools.StorageTool").args(expanded(runbook, arguments));
+                    tool.run().unwrap().success().unwrap();
+                }
                 _ if block.text.starts_with("kedge topics") => {
                     self.wait_until_started();
                     runbook.run(&block);
@@ -139,6 +144,7 @@ impl Stage {
     fn spawn(&mut self, id: i32, program: &str, file: &Path) {
         let apache = |config: KafkaConfig| Box::new(config.start_without_waiting().unwrap());
         let config = self.configs.get(&id).cloned();
+        let is_kraft = fs::read_to_string(file).unwrap().contains("\nprocess.roles=");
         let process = match program {
             "kedge" => {
                 let args = ["server", file.to_str().unwrap()];
@@ -146,15 +152,14 @@ impl Stage {
                     KedgeProcess::start(&self.site, &format!("kedge-{id}"), args, self.site.directory()).unwrap(),
                 )
             }
-            "apache" => Process::Apache(apache(config.unwrap().with_zookeeper_file(file))),
-            "apache-3" => {
+            "apache" if !is_kraft => Process::Apache(apache(config.unwrap().with_zookeeper_file(file))),
+            "apache-3" if !is_kraft => {
                 Process::Apache(apache(config.unwrap().with_version(ClassPath::Kafka3_9_2).with_zookeeper_file(file)))
             }
             _ => {
                 let controller = || KafkaConfig::kraft_controllers(&self.site, &[id]).unwrap().remove(0);
-                Process::Apache(apache(
-                    config.unwrap_or_else(controller).with_version(ClassPath::Kafka4_4_0).with_kraft_file(file),
-                ))
+                let version = if program == "apache-4" { ClassPath::Kafka4_4_0 } else { ClassPath::Kafka3_9_2 };
+                Process::Apache(apache(config.unwrap_or_else(controller).with_version(version).with_kraft_file(file)))
             }
         };
         assert!(self.processes.insert(id, process).is_none(), "node {id} was still running");
@@ -187,6 +192,10 @@ impl Stage {
         create_on_the_wire(&self.bootstrap(), "afterwards", (1, 1), &[]).unwrap().unwrap();
         load.wait_for_more(20, SOON);
         assert_eq!(load.stop_and_judge(SOON).faults, []);
+        if let Ok(proof) = fs::read(self.site.directory().join("the plan/proof.json")) {
+            // Apache Kafka's controllers write no report.
+            return assert_eq!(serde_json::from_slice::<Value>(&proof).unwrap()["verdict"], "equal");
+        }
         let report: Value =
             serde_json::from_slice(&fs::read(self.site.directory().join("the plan/report.json")).unwrap()).unwrap();
         let canary = &report["canary"];

@@ -1,7 +1,9 @@
 use kedge_metadata_state::{
-    Dialect, MetadataVersion, Record,
-    records::{MetadataRecord, RegisterBrokerRecord},
+    Dialect, MetadataVersion, Record, TopicId as Uuid,
+    records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
 };
+use kedge_migration::verify::summarize;
+use kedge_tree_reader::{PartitionSummary, StateSummary, TopicSummary};
 
 use super::*;
 
@@ -67,4 +69,28 @@ fn zookeeper_may_skip_one_block_of_producer_ids_but_not_repeat_one() {
         without_known_differences(ZnodeSummary { next_producer_id, ..Default::default() }, &image).next_producer_id
     };
     assert_eq!([5000, 6000, 7000, 8000].map(compared), [5000, 6000, 6000, 8000]);
+}
+
+#[test]
+fn a_partition_whose_znode_has_another_version_gets_new_epochs_and_still_compares_equal() {
+    let partition = PartitionRecord { topic_id: Uuid::ONE, leader_epoch: 4, partition_epoch: 7, ..Default::default() };
+    let topic = TopicRecord { name: "t".to_owned(), topic_id: Uuid::ONE };
+    let records = [MetadataRecord::Topic(topic), MetadataRecord::Partition(partition)].map(Record::Metadata);
+    let image = image(ZkMigrationState::Migration, &[]).with_records(records).unwrap();
+    let uneven = |(leader_epoch, zk_version)| {
+        let state = Some(StateSummary { leader_epoch, zk_version, ..Default::default() });
+        let partitions = [(0, PartitionSummary { state, ..Default::default() })].into();
+        let topics = [("t".to_owned(), TopicSummary { topic_id: None, partitions })].into();
+        uneven_partitions(&Summary { topics, ..Default::default() }, &image)
+            .pop()
+            .map(|it| (it.leader_epoch, it.partition_epoch))
+    };
+    assert_eq!([(4, 7), (4, 5), (4, 9), (5, 7)].map(uneven), [None, Some((5, 8)), Some((5, 8)), Some((5, 8))]);
+
+    let is_equal = |leader_epoch| {
+        let mut tree = summarize(&image);
+        tree.topics.get_mut("t").unwrap().partitions.get_mut(&0).unwrap().leader_epoch = leader_epoch;
+        without_known_differences(tree, &image) == summarize(&image)
+    };
+    assert_eq!([3, 4, 5, 6].map(is_equal), [false, true, true, false]);
 }

@@ -4,6 +4,7 @@
 //! every key except those that describe a broker.
 
 use kedge_config::kraft::{STANDARD_AUTHORIZER, broker_keys};
+use kedge_metadata_state::image::is_true;
 use kedge_migration::apache_brokers::{ACL_AUTHORIZER, OLD_ACL_AUTHORIZER};
 
 use super::{
@@ -33,7 +34,10 @@ const LEFT_OUT: [&str; 15] = [
 ];
 
 pub(super) fn takes(key: &str) -> bool {
-    key != "port" && broker_keys().all(|it| it != key) && !LEFT_OUT.iter().any(|start| key.starts_with(start))
+    let is_left_out =
+        key == "port" || broker_keys().any(|it| it == key) || LEFT_OUT.iter().any(|start| key.starts_with(start));
+    // Without this key, a controller rejects every change of a topic that has tiered storage. It loads no plugin for it.
+    !is_left_out || key == "remote.log.storage.system.enable"
 }
 
 fn is_acl_authorizer(class: &str) -> bool {
@@ -66,5 +70,17 @@ pub(super) fn to_do(writer: &Writer<'_>) -> Vec<String> {
     let user = (has_own_authorizer && writer.layout.credentials == Credentials::Generated).then(|| {
         format!("The nodes log in to the controllers as `{}`. If your authorizer ignores `super.users`, allow that user everything.", writer.user)
     });
-    [install].into_iter().chain(of_listeners).chain(user).collect()
+    let has_tokens =
+        ["delegation.token.secret.key", "delegation.token.master.key"].iter().any(|key| source.contains_key(*key));
+    let tokens = has_tokens.then(|| {
+        "Go from `last-broker` to `kraft-brokers` without a pause. In between, Apache Kafka's brokers learn of no change of a delegation \
+         token, so a new one is rejected, and one that you have expired still works."
+            .to_owned()
+    });
+    let open_znodes = source.get("zookeeper.set.acl").is_some_and(|value| is_true(value)).then(|| {
+        "Between `last-broker` and `finalize`, add no SCRAM user, and give no broker its first dynamic config. Apache Kafka creates \
+         their znodes readable by everyone. If you have to, run `zookeeper-security-migration.sh --zookeeper.acl secure` afterwards."
+            .to_owned()
+    });
+    [install].into_iter().chain(of_listeners).chain(user).chain(tokens).chain(open_znodes).collect()
 }

@@ -206,7 +206,7 @@ impl Writer<'_> {
     fn providers(&mut self) -> Values {
         let mut values = Values::new();
         for (key, value) in self.source.iter().filter(|(key, _)| key.starts_with(PROVIDERS)) {
-            if key.ends_with(".class") && !value.starts_with(PROVIDER_PACKAGE) && self.layout.route != Route::Apache {
+            if key.ends_with(".class") && !value.starts_with(PROVIDER_PACKAGE) {
                 self.to_do.push(format!(
                     "Kedge cannot load the class of `{key}`. Use a built-in provider on the controllers."
                 ));
@@ -216,10 +216,6 @@ impl Writer<'_> {
                 .any(|end| key.ends_with(end))
             {
                 values.insert(key.clone(), value.clone());
-            } else if self.layout.route == Route::Apache {
-                self.to_do.push(format!(
-                    "Copy `{key}` to each controller's file. If it is a secret, first restrict who can read them."
-                ));
             }
         }
         values

@@ -51,7 +51,7 @@ fn the_controllers_get_the_plugins_and_no_secret() {
     let layout = layout(&cluster, Route::Apache, VOTERS).unwrap();
     assert!(files_of(&layout, None).is_err());
     let more = "principal.builder.class=a.Builder\ncreate.topic.policy.class.name=a.Policy\npolicy.token=hunter2\n\
-        metric.reporters=a.Reporter\nport=9092\nlog.dir=/data\nzookeeper.session.timeout.ms=30000";
+        remote.log.storage.system.enable=true\nremote.log.storage.manager.class.name=a.Storage\nmetric.reporters=a.Reporter\nport=9092\nlog.dir=/data\nzookeeper.session.timeout.ms=30000";
     let files = files_of(&layout, Some(&format!("{SECURED}{more}"))).unwrap();
     assert!(!all_texts(&files).contains("hunter2"));
     insta::assert_snapshot!("apache_controller", files.texts["controller-3001.properties"]);

@@ -2,7 +2,10 @@
 //!
 //! `kedge_apache_quorum` has the argument for their safety. Its part that concerns several hosts is [`Driver::agreeing_majority`].
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
 
 use kedge_files::names::run::{MIGRATION_FILE, PROOF_FILE};
 use kedge_metadata_state::BrokerId;
@@ -16,6 +19,8 @@ use kedge_plan::{
 
 use super::{Driver, commands::current, failed};
 use crate::{child::Output, protocol::Task};
+
+const USUAL_START: Duration = Duration::from_secs(30);
 
 impl Driver<'_> {
     /// Runs a `kedge` command on a node's host, whatever its exit code is.
@@ -49,6 +54,14 @@ impl Driver<'_> {
         let (id, file) = self.running_voter()?;
         let proof = is_finalizing.then(|| Value::Text(self.hosts.assignments()[&id].file(PROOF_FILE)));
         self.ask(id, self.commands().verify_log(&file, proof.as_ref()).arguments())
+    }
+
+    /// Adds the likely cause to the result of a check whether a node is in sync. A normal start needs no explanation.
+    pub(super) fn explain_long_wait(&mut self, result: Result<(), Failure>) -> Result<(), Failure> {
+        let since = self.behind_since.take().unwrap_or_else(Instant::now);
+        let Err(failure) = result else { return Ok(()) };
+        self.behind_since = Some(since);
+        Err(if since.elapsed() < USUAL_START { failure } else { self.runtime.block_on(self.cluster.explain(failure)) })
     }
 
     pub(super) fn execute_with_apache_quorum(&mut self, operation: ApacheOperation) -> Result<(), Failure> {

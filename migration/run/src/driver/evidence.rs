@@ -29,7 +29,7 @@ impl Driver<'_> {
             | StepName::OtherKafka4
             | StepName::PassiveVoters => parts.push(Ok(wrapped("watch    ", WATCH))),
             StepName::KraftBrokers | StepName::Finalize if self.procedure.has_apache_controllers() => {
-                parts.push(self.compare_with_log(false).map(|output| output.text() + "\n"));
+                parts.push(self.compare_with_log(step == StepName::Finalize).map(|output| output.text() + "\n"));
             }
             StepName::KraftBrokers | StepName::Finalize => parts.extend([self.time_in_state(), self.comparison()]),
             StepName::UpgradeFeatures => parts.push(self.coming_features()),

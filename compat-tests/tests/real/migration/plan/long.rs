@@ -29,6 +29,16 @@ fn kafka_3_9_keeps_its_brokers() {
 }
 
 #[test]
+fn kafka_3_9_gets_its_own_controllers() {
+    let site = TestSite::new("plan").unwrap();
+    let mut stage = Stage::start(&site, ClassPath::Kafka3_9_2, 2, |config| config);
+    let (_, runbook) = stage.plan(&[3001], &["--route", "apache", "--from", "server 1.properties", "--to", "apache-4"]);
+    let to_kraft = ["prepare", "migrate", "kraft"].as_slice();
+    let phases = [to_kraft, &["leave-kraft", "restore"], to_kraft, &["finish", "handover", "upgrade"]];
+    stage.follow_under_load(&runbook, &phases.concat());
+}
+
+#[test]
 fn kafka_3_7_keeps_its_brokers() {
     follow_apache_brokers(ClassPath::Kafka3_7_1);
 }

@@ -4,10 +4,10 @@ use std::{thread::sleep, time::Duration};
 
 use kedge_harness::{
     cluster::CHROOT,
-    topics::{all_in_sync, topic_id},
+    topics::{PartitionLine, all_in_sync, describe, topic_id},
 };
 use kedge_protocol::split_mix::Random;
-use kedge_real_parts::{ZooKeeperVersion, eventually};
+use kedge_real_parts::{KafkaConfig, ZooKeeperVersion, eventually};
 
 use super::{apache_cluster::Brokers, *};
 
@@ -34,7 +34,9 @@ fn number(text: &str, field: &str) -> i64 {
 fn plant_difference(zookeeper: &ZooKeeperEnsemble) {
     let (path, data) =
         (format!("{CHROOT}/config/topics/orders"), r#"{"version":1,"config":{"segment.ms":"99999999"}}"#);
-    zookeeper.shell(&["set", &path, data]).unwrap().success().unwrap();
+    // Apache Kafka's repair deletes the znode of a topic without configs.
+    let verb = if zookeeper.znode(&path).unwrap().is_some() { "set" } else { "create" };
+    zookeeper.shell(&[verb, &path, data]).unwrap().success().unwrap();
 }
 
 fn kill(cluster: &Hooked, id: i32) {
@@ -104,7 +106,7 @@ fn each_phase_is_taken_back_and_a_difference_stops_both_ways() {
     let leader = number(&znode(&zookeeper, "/controller").unwrap(), "brokerid") as i32;
     kill(&cluster, leader);
     cluster.hook("start", leader);
-    wait_for("the repair", || !znode(&zookeeper, "/config/topics/orders").unwrap().contains("segment.ms"));
+    wait_for("the repair", || !znode(&zookeeper, "/config/topics/orders").unwrap_or_default().contains("segment.ms"));
     cluster.run("--approve finalize,first-kafka-4", 5, "--approve other-kafka-4");
     cluster.run("--back", 3, "ends at the step finalize");
     assert!(cluster.node_ids().iter().all(|id| cluster.command_line(*id).contains("kraft-3.properties")));
@@ -124,6 +126,38 @@ fn controllers_that_cannot_reach_the_brokers_are_named_and_taken_back() {
     cluster.run("--accept-downtime --approve last-broker --wait-timeout 60", 3, "has not heard from the quorum");
     cluster.run("--back", 0, "original program");
     assert_on_zookeeper(&cluster, &zookeeper, "afterwards");
+    assert_nothing_is_lost(&cluster, load);
+}
+
+#[test]
+fn brokers_that_keep_running_can_change_their_isrs_after_a_rollback() {
+    let change =
+        |it: KafkaConfig| it.with("replica.lag.time.max.ms", 5000).with("zookeeper.session.timeout.ms", 40_000);
+    let brokers = Brokers { change, ..Brokers::new(ClassPath::Kafka3_9_2, 2) };
+    let (cluster, zookeeper) =
+        brokers.start_and_plan(ZooKeeperVersion::V3_9_5, &[3001], "--route apache --from first.properties");
+    let mut load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 20);
+    cluster.run("--accept-downtime --approve last-broker", 5, "--approve kraft-brokers");
+    // After an election, Apache Kafka writes the partitions' znodes again, which raises their versions.
+    kill(&cluster, 3001);
+    cluster.hook("start", 3001);
+    wait_for("the election", || number(&znode(&zookeeper, "/migration").unwrap(), "kraft_metadata_epoch") > 1);
+    cluster.run("--back --until format-controllers", 0, "");
+    load.wait_for_more(20, SOON);
+
+    // The frozen broker keeps its session, so only a leader can remove it from an ISR.
+    let controller = number(&znode(&zookeeper, "/controller").unwrap(), "brokerid") as i32;
+    let address = cluster.bootstrap.split(',').nth(controller as usize - 1).unwrap();
+    let pid = cluster.pid(3 - controller).unwrap();
+    cluster.site.shell(&format!("kill -STOP {pid}"), "").unwrap();
+    let has_shrunk = |line: &PartitionLine| line.leader == Some(controller) && line.isr == [controller];
+    eventually(Duration::from_secs(30), "a smaller ISR", || {
+        describe(address, "orders").unwrap().iter().any(has_shrunk)
+    })
+    .unwrap();
+    assert!(znode(&zookeeper, &format!("/brokers/ids/{}", 3 - controller)).is_some());
+    cluster.site.shell(&format!("kill -CONT {pid}"), "").unwrap();
+    all_in_sync(&cluster.bootstrap);
     assert_nothing_is_lost(&cluster, load);
 }
 

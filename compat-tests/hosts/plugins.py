@@ -94,15 +94,16 @@ def the_copy_is_made_and_taken_back():
         run_until(name)
     assert "verdict equal" in run("--approve last-broker", code=5)
     check()
-    # The brokers stay in migration mode, so the next start of the controllers begins another copy.
     run("--back --until format-controllers")
     check()
-    assert "--approve last-broker" in run("", code=5)
+    assert "finish the rollback" in run("", code=3)
+    assert "ends at the step raise-protocol" in run("--back", code=3)
+    check()
 
 
 @step
 def the_cluster_ends_on_apache_kafka_3_9():
-    run_until("kraft-brokers", "--approve last-broker")
+    run_until("kraft-brokers", "--approve other-brokers,last-broker")
     run_until("finalize")
     output = run("--approve clean-up")
     assert "/opt/kafka-3.9" not in output.partition("Keep all other files:")[2].partition("These old files")[0]

@@ -205,6 +205,9 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
     fn run_steps(&mut self) -> Result<Outcome, Failure> {
         loop {
             let observed = self.observe()?;
+            if self.options.direction == Direction::Forward {
+                observed.check_rollback_is_finished()?;
+            }
             let next = observed.next(self.options.direction);
             let step = match &next {
                 Next::End => return Ok(Outcome::Complete),
@@ -220,17 +223,16 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
             }
             self.check_nothing_is_reverted(&observed, step, &next)?;
             if self.current_step != Some(step.name) {
-                let asked = observed.step_to_approve(step).filter(|_| self.options.direction == Direction::Forward);
-                let approval = asked.and_then(|asked| Some((asked.name, asked.approval()?)));
-                if let Some((name, _)) = approval.filter(|(name, approval)| !self.world.approves(*name, *approval)) {
-                    return Ok(Outcome::NeedsApproval(name));
+                let approval = step.approval().filter(|_| self.needs_approval(&observed, step));
+                if approval.is_some_and(|approval| !self.world.approves(step.name, approval)) {
+                    return Ok(Outcome::NeedsApproval(step.name));
                 }
                 if self.current_step.replace(step.name).is_none() {
                     self.record(step.name, Fact::RunBegan { user: self.world.user() })?;
                 }
                 self.world.emit(Event::Step { step: step.name, direction: self.options.direction });
-                if let Some((name, _)) = approval {
-                    self.record(name, Fact::Approved)?;
+                if approval.is_some() {
+                    self.record(step.name, Fact::Approved)?;
                     // The answer may have taken hours.
                     continue;
                 }
@@ -306,6 +308,12 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
 
     fn is_wanted(&self, observed: &Observation<'_>, step: &Step) -> bool {
         observed.is_within(step, self.options.direction, self.options.until)
+    }
+
+    fn needs_approval(&self, observed: &Observation<'_>, step: &Step) -> bool {
+        let has_begun = observed.progress(step) > Progress::NotBegun;
+        // An upgrade that has begun may have been refused, or may have raised only some features.
+        self.options.direction == Direction::Forward && (!has_begun || step.name == StepName::UpgradeFeatures)
     }
 
     /// A run does nothing twice, so that it never fights with an operator or with configuration management.

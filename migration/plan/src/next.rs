@@ -9,6 +9,7 @@ use crate::{
     procedure::Procedure,
     state::{ClusterStatus, Direction, Entry, Fact, Nodes, Process, Progress, is_finished, recorded_progress},
     steps::{Pace, Phase, Restart, Setup, Step, StepName},
+    world::Failure,
 };
 
 /// Older versions of Apache Kafka cannot run on a broker that has seen a finalization.
@@ -103,15 +104,20 @@ impl<'a> Observation<'a> {
         self.procedure.steps.iter().find(|step| restarting().any(|intent| intent.step == step.name))
     }
 
-    /// The step whose approval `step` needs before it goes forward, if it needs one.
-    pub fn step_to_approve(&self, step: &'a Step) -> Option<&'a Step> {
-        let has_begun = |step: &Step| self.progress(step) > Progress::NotBegun;
-        match step.name {
-            // After a rollback that has left the brokers in migration mode, the start of the controllers begins the copy.
-            StepName::FormatControllers => self.procedure.step(StepName::LastBroker).filter(|last| has_begun(last)),
-            // An upgrade that has begun may have been refused, or may have raised only some features.
-            StepName::UpgradeFeatures => Some(step),
-            _ => (!has_begun(step)).then_some(step),
+    /// Fails if a rollback has given up Apache Kafka's quorum, and has left brokers in migration mode. They would not register with a
+    /// new quorum until they restart.
+    pub fn check_rollback_is_finished(&self) -> Result<(), Failure> {
+        let needs_format =
+            self.procedure.step(StepName::FormatControllers).is_some_and(|it| self.progress(it) < Progress::Complete);
+        let is_released = self.cluster.is_none_or(|cluster| cluster.phase == Phase::ZooKeeper);
+        let mut of_brokers = self.procedure.steps.iter().filter(|step| step.name.enters_migration_mode());
+        match needs_format && is_released && of_brokers.any(|step| self.progress(step) > Progress::NotBegun) {
+            false => Ok(()),
+            true => Err(Failure::Failed(
+                "A rollback has removed the quorum. Brokers that are still in migration mode would not register with a new one, so \
+                 finish the rollback with --back first."
+                    .to_owned(),
+            )),
         }
     }
 

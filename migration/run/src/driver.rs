@@ -38,7 +38,9 @@ use kedge_plan::{
     next::Observation,
     operations::{ClusterOperation, HostOperation, Operation},
     procedure::Procedure,
-    state::{ClusterStatus, Direction, Entry, NodeStatus, Nodes, Process, Progress, is_finished, recorded_progress},
+    state::{
+        ClusterStatus, Direction, Entry, Intent, NodeStatus, Nodes, Process, Progress, is_finished, recorded_progress,
+    },
     steps::{Approval, Phase, Setup, StepName, Target},
     world::{Action, Event, Failure, World},
 };
@@ -196,6 +198,7 @@ impl<'a> Driver<'a> {
         let hosts = self.hosts.assignments().iter().map(|(id, it)| (*id, it.host.name.as_str())).collect();
         self.operator.show_steps(&observed, &coming, &hosts);
         if !self.is_going_back() {
+            observed.check_rollback_is_finished()?;
             self.check_before_upgrade(&observed)?;
         }
         if self.procedure.upgrades_apache_3()
@@ -306,7 +309,9 @@ impl<'a> Driver<'a> {
     fn execute_in_cluster(&mut self, operation: ClusterOperation) -> Result<(), Failure> {
         use ClusterOperation as C;
         // Apache Kafka has begun the copy without the last broker, or a rollback was given up.
-        if operation == C::ApachePreflight && self.cluster(false)?.phase > Phase::ZooKeeper {
+        if operation == C::ApachePreflight
+            && self.runtime.block_on(self.cluster.status(false))?.phase > Phase::ZooKeeper
+        {
             return Ok(());
         }
         let line = commands::current(self.settings, self.procedure).of_cluster(operation);
@@ -522,6 +527,9 @@ impl World for Driver<'_> {
             self.note_status(id, &NodeStatus { intent, is_restarting: true, is_configured: false, process });
         }
         self.hosts.act(id, action)?;
+        if action == Action::Start(Intent { step: StepName::StartControllers, setup: Setup::Migration }) {
+            self.settings.outage.set_without_controller(false);
+        }
         if action == Action::Complete { self.inspect(&[id]).map(drop) } else { Ok(()) }
     }
 
@@ -534,7 +542,11 @@ impl World for Driver<'_> {
     }
 
     fn cluster(&mut self, has_quorum: bool) -> Result<ClusterStatus, Failure> {
-        self.runtime.block_on(self.cluster.status(has_quorum))
+        let status = self.runtime.block_on(self.cluster.status(has_quorum))?;
+        if self.procedure.has_apache_controllers() {
+            self.settings.outage.set_without_controller(!has_quorum && status.phase > Phase::ZooKeeper);
+        }
+        Ok(status)
     }
 
     fn check_restart(&mut self, id: BrokerId, has_quorum: bool) -> Result<BTreeSet<BrokerId>, Failure> {

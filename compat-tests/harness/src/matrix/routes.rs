@@ -10,7 +10,7 @@ use super::{
 use crate::{
     builder::{self, ClusterBuilder, Nodes},
     cluster::FIRST_CONTROLLER_ID,
-    hooked::{APPROVE_ALL, Hooked},
+    hooked::{APPROVE_ALL, Hooked, write_script},
     node::{Node, Program},
     topics::all_in_sync,
 };
@@ -41,6 +41,14 @@ impl RouteCluster {
         };
         // The controllers' files refer to it under this name.
         std::fs::copy(nodes.brokers[0].config().write().unwrap(), hooked.path("unknown-1")).unwrap();
+        if route == Route::Apache {
+            // Its rollback ends with the brokers' original command.
+            for (id, broker) in (1..).zip(&nodes.brokers) {
+                let (home, file) = (hooked.path("kafka"), broker.config().write().unwrap());
+                let command = format!("exec '{}/bin/kafka-server-start.sh' '{}'", home.display(), file.display());
+                write_script(&hooked.path(&format!("nodes/{id}.sh")), &command);
+            }
+        }
         let options = format!("--route {} --to {target}", route.name());
         hooked.plan(&nodes.connect, (first_voter_id..).zip(&nodes.voter_addresses), &options);
         RouteCluster { hooked, nodes, route }
@@ -55,7 +63,7 @@ impl RouteCluster {
         let options = match phase {
             Phase::Zookeeper => "--until first-broker",
             Phase::Dual if self.route == Route::Apache => "--until compare",
-            Phase::Back if self.route == Route::Apache => "--back --until format-controllers",
+            Phase::Back if self.route == Route::Apache => "--back --until first-broker",
             Phase::Dual => "--until migrate",
             Phase::Back => "--back --until migrate",
             Phase::Final => "",

@@ -1,5 +1,5 @@
 use kedge_metadata_state::{
-    Dialect, MetadataVersion, Record, TopicId as Uuid,
+    Dialect, MetadataVersion, Record, TopicId,
     records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
 };
 use kedge_migration::verify::summarize;
@@ -73,8 +73,17 @@ fn zookeeper_may_skip_one_block_of_producer_ids_but_not_repeat_one() {
 
 #[test]
 fn a_partition_whose_znode_has_another_version_gets_new_epochs_and_still_compares_equal() {
-    let partition = PartitionRecord { topic_id: Uuid::ONE, leader_epoch: 4, partition_epoch: 7, ..Default::default() };
-    let topic = TopicRecord { name: "t".to_owned(), topic_id: Uuid::ONE };
+    let partition = PartitionRecord {
+        topic_id: TopicId::ONE,
+        partition_id: 0,
+        replicas: vec![1],
+        isr: vec![1],
+        leader: 1,
+        leader_epoch: 4,
+        partition_epoch: 7,
+        ..Default::default()
+    };
+    let topic = TopicRecord { name: "t".to_owned(), topic_id: TopicId::ONE };
     let records = [MetadataRecord::Topic(topic), MetadataRecord::Partition(partition)].map(Record::Metadata);
     let image = image(ZkMigrationState::Migration, &[]).with_records(records).unwrap();
     let uneven = |(leader_epoch, zk_version)| {

@@ -28,6 +28,9 @@ pub struct SafeToRestartArgs {
     /// The KRaft controllers, separated by commas. Needed while the brokers are in ZooKeeper mode or migration mode.
     #[arg(long, value_name = "HOST:PORT")]
     bootstrap_controller: Option<String>,
+    /// Checks no quorum. For brokers in migration mode whose controllers have been stopped for a rollback.
+    #[arg(long, conflicts_with = "bootstrap_controller")]
+    without_quorum: bool,
     #[command(flatten)]
     logins: LoginArgs,
     /// Accepts the downtime of partitions that have no more replicas than min.insync.replicas, and of a quorum with
@@ -52,7 +55,8 @@ pub(super) async fn run(args: &SafeToRestartArgs, out: &mut impl Write) -> Resul
     let began = Instant::now();
     let mut last_reason = String::new();
     let verdict = loop {
-        let facts = read_facts(args.node_id, &logins, &brokers, Some(&controllers)).await;
+        let quorum = (!args.without_quorum).then_some(controllers.as_slice());
+        let facts = read_facts(args.node_id, &logins, &brokers, quorum).await;
         let checked = match facts.map(|facts| facts.verdict(args.accept_downtime)).transpose() {
             Some(checked) => checked,
             None => return Err(unknown_node(args.node_id)),

@@ -174,6 +174,9 @@ impl Runbook<'_> {
             self.number(end),
             end.name
         ));
+        if end.name == StepName::Finalize && self.layout.route == Route::Apache {
+            self.say("The exception: once you have released ZooKeeper, take every broker out of migration mode first.");
+        }
         if end.name != StepName::StartKraft {
             self.say(HOW_TO_RESTART);
         }

@@ -120,6 +120,7 @@ impl Runbook<'_> {
         let ends_majority = has_quorum && node.voter_address.is_some() && layout.voters.len() < FAULT_TOLERANT_VOTERS;
         let has_downtime = ends_majority || (node.is_broker() && layout.cluster.partitions_without_spare_replica > 0);
         let options = self.commands.safe_to_restart_options(has_quorum, has_downtime);
+        let options = options.words(if is_quorum_gone { "--without-quorum" } else { "" });
         self.run("", &options.for_shell(&format!("kedge migrate safe-to-restart {id}")));
     }
 

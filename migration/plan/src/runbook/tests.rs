@@ -126,7 +126,8 @@ impl World for Recorder<'_> {
     }
 
     fn cluster(&mut self, _: bool) -> Result<ClusterStatus, Failure> {
-        let has_chosen = self.status.phase == Phase::ZooKeeper || self.status.phase == Phase::HandedOver;
+        let last_phase = if self.procedure.has_apache_controllers() { Phase::Final } else { Phase::HandedOver };
+        let has_chosen = self.status.phase == Phase::ZooKeeper || self.status.phase == last_phase;
         Ok(ClusterStatus { active_controller: self.status.active_controller.filter(|_| has_chosen), ..self.status })
     }
 

@@ -18,7 +18,16 @@ fn assert_is_on_zookeeper(world: &Simulation<'_>) {
     assert!(world.hosts.iter().all(|(id, host)| host.process.is_some() == (*id < 3001)));
 }
 
+/// Going forward needs the end of a rollback that has removed the quorum.
+fn finish_rollback_if_needed(plan: &Procedure, world: &mut Simulation<'_>) {
+    if let refusal @ Err(_) = run(plan, until(StepName::Preflight), world) {
+        assert_fails(refusal, "finish the rollback with --back first");
+        assert_eq!((world.phase, run(plan, BACK, world)), (Phase::ZooKeeper, Ok(Outcome::Complete)));
+    }
+}
+
 fn assert_reaches_kraft_mode(plan: &Procedure, world: &mut Simulation<'_>) {
+    finish_rollback_if_needed(plan, world);
     assert_eq!(run(plan, until(StepName::KraftBrokers), world), Ok(Outcome::Reached(StepName::KraftBrokers)));
     assert_eq!(world.phase, Phase::Dual);
 }
@@ -70,6 +79,7 @@ fn no_copy_begins_without_approval() {
     let options = Options { restarts_racks: true, ..FORWARD };
     let after_rollback = killed(&plan, BACK, in_dual_write(&plan, 4)).filter(|it| it.phase == Phase::ZooKeeper);
     for mut world in after_rollback.chain([Simulation::new(&plan, 4)]) {
+        finish_rollback_if_needed(&plan, &mut world);
         world.unapproved = Some(StepName::LastBroker);
         assert_eq!(run(&plan, options, &mut world), Ok(Outcome::NeedsApproval(StepName::LastBroker)));
         assert_eq!(world.phase, Phase::ZooKeeper);

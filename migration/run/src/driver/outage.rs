@@ -10,6 +10,7 @@ use kedge_plan::{
 };
 use parking_lot::Mutex;
 
+const WHOLE_CLUSTER: BrokerId = -1;
 const STAYS_STOPPED: &str = "stays stopped until the command is repeated with --execute";
 
 /// A sentence for each node that is not known to run normally, as of its host's last answer. A signal handler shares it.
@@ -42,6 +43,12 @@ impl Outage {
             Some(trouble) => self.0.lock().insert(id, format!("{name} {trouble}.\n")),
             None => self.0.lock().remove(&id),
         };
+    }
+
+    /// Apache Kafka's controllers hold ZooKeeper, and a rollback has stopped them.
+    pub(super) fn set_without_controller(&self, is_so: bool) {
+        let trouble = "has NO CONTROLLER, and no leader can be elected, until the command is repeated with --execute";
+        self.set(WHOLE_CLUSTER, "The cluster", is_so.then(|| trouble.to_owned()));
     }
 
     pub(super) fn has(&self, id: BrokerId) -> bool {

@@ -14,7 +14,7 @@ use std::{
 };
 
 use kedge_files::names::run::{
-    APACHE_4_FILE, KRAFT_FILE, LAUNCH_FILE, MIGRATION_FILE, OUTPUT_FILE, PROCESS_FILE, PROTOCOL_FILE,
+    APACHE_4_FILE, KRAFT_3_FILE, KRAFT_FILE, LAUNCH_FILE, MIGRATION_FILE, OUTPUT_FILE, PROCESS_FILE, PROTOCOL_FILE,
     SELF_CONTAINED_FILE, UPGRADE_FILE,
 };
 use kedge_plan::{state::Process, steps::Setup};
@@ -173,7 +173,7 @@ impl Found {
         let mut found = Found::default();
         let (node_dir, files_dir) = (assignment.node_dir(), assignment.files_dir());
         found.node.other_files =
-            [UPGRADE_FILE, PROTOCOL_FILE, MIGRATION_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE]
+            [UPGRADE_FILE, PROTOCOL_FILE, MIGRATION_FILE, KRAFT_3_FILE, KRAFT_FILE, SELF_CONTAINED_FILE, APACHE_4_FILE]
                 .map(|name| (name, files_dir.join(name)))
                 .into();
         if let Some(view) = pod {

@@ -17,6 +17,8 @@ pub(crate) struct ApacheQuorum {
     with_log: BTreeSet<i32>,
     /// A registration stays in the log when its broker leaves migration mode.
     registered: BTreeSet<i32>,
+    /// A process registers only once, even if the next quorum has another log.
+    registered_pids: BTreeSet<u32>,
     pub differs: bool,
     /// No broker gets in sync while the quorum holds ZooKeeper.
     pub hangs: bool,
@@ -68,7 +70,11 @@ impl Simulation<'_> {
             return;
         }
         let migrating: Vec<i32> = self.brokers().into_iter().filter(|id| self.runs(*id, Setup::Migration)).collect();
-        self.apache.registered.extend(&migrating);
+        for id in migrating {
+            if self.apache.registered_pids.insert(self.hosts[&id].process.unwrap().pid) {
+                self.apache.registered.insert(id);
+            }
+        }
         if self.phase == Phase::ZooKeeper && self.apache.registered.len() == self.brokers().len() {
             let is_ready = |id: &i32| self.hosts[id].configured == Setup::Migration;
             assert!(self.brokers().iter().all(is_ready), "the copy begins without a broker");

@@ -151,10 +151,9 @@ fn brokers_that_keep_running_can_change_their_isrs_after_a_rollback() {
     let pid = cluster.pid(3 - controller).unwrap();
     cluster.site.shell(&format!("kill -STOP {pid}"), "").unwrap();
     let has_shrunk = |line: &PartitionLine| line.leader == Some(controller) && line.isr == [controller];
-    eventually(Duration::from_secs(30), "a smaller ISR", || {
-        describe(address, "orders").unwrap().iter().any(has_shrunk)
-    })
-    .unwrap();
+    let shrinks =
+        || describe(address, "orders").and_then(|it| it.iter().any(has_shrunk).then_some(()).ok_or(format!("{it:?}")));
+    eventually(Duration::from_secs(30), "smaller ISR", shrinks).unwrap();
     assert!(znode(&zookeeper, &format!("/brokers/ids/{}", 3 - controller)).is_some());
     cluster.site.shell(&format!("kill -CONT {pid}"), "").unwrap();
     all_in_sync(&cluster.bootstrap);

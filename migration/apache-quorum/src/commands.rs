@@ -164,21 +164,21 @@ impl Quorum {
         if let Some(problem) = log.as_ref().and_then(|log| rules::finalized(&log.image)) {
             return Ok(Finding::refused(problem));
         }
-        let (mut finding, mut epoch, mut uneven) = (Finding::default(), 0, Vec::new());
+        let (mut finding, mut epoch, mut partitions) = (Finding::default(), 0, Vec::new());
         if let Some(log) = log.filter(|_| !read.hold.is_free()) {
             if let Some(problem) = rules::kraft_brokers(&log.image) {
                 return Ok(Finding::refused(problem));
             }
             let summary = self.zookeeper.read_summary().await?;
             epoch = rules::next_epoch(read.hold, log.end.leader_epoch, summary.highest_stamp());
-            uneven = rules::uneven_partitions(&summary, &log.image);
+            partitions = rules::next_partition_epochs(&log.image);
             finding = self.compare_stopped(read.hold, &log, &summary);
         }
         if accepts_loss {
             finding.problems.iter_mut().for_each(|problem| problem.is_blocking = false);
         }
         if let Some(now_ms) = now_ms.filter(|_| accepts_loss || finding.is_clear()) {
-            self.zookeeper.release(&read, epoch, &uneven).await?;
+            self.zookeeper.release(&read, epoch, &partitions).await?;
             finding.has_released = !read.hold.is_free();
             finding.set_aside = self.controller.set_aside(now_ms)?;
         }

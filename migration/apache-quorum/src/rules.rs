@@ -11,7 +11,6 @@ use kedge_migration::{
     rollback,
     verify::ZnodeSummary,
 };
-use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
     apache_quorum::{Epochs, Hold},
     store::can_hold,
@@ -134,7 +133,7 @@ pub(crate) fn losses(image: &Image) -> Option<ProblemView> {
 
 /// Removes the differences that lose nothing.
 pub(crate) fn without_known_differences(mut tree: ZnodeSummary, image: &Image) -> ZnodeSummary {
-    // An interrupted rollback has raised these leader epochs. See `uneven_partitions`.
+    // An interrupted rollback has raised these leader epochs. See `next_partition_epochs`.
     for (name, topic) in &mut tree.topics {
         for (id, partition) in &mut topic.partitions {
             let in_log = image.topics.get(name).and_then(|topic| topic.partitions.get(id));
@@ -150,22 +149,19 @@ pub(crate) fn without_known_differences(mut tree: ZnodeSummary, image: &Image) -
     tree
 }
 
-/// The partitions whose brokers could not work with ZooKeeper's controller, and the epochs with which they can.
+/// The epochs with which every partition's brokers accept ZooKeeper's controller.
 ///
 /// In ZooKeeper mode, the partition epoch is the dataVersion of the `state` znode. Dual-write merges some changes and repeats others, so
-/// that differs from the epoch that the brokers have. If it is lower, they ignore the controller. If it is higher, it rejects their ISR
-/// changes. They take a new partition epoch only with a new leader epoch, and only if it is not lower than theirs.
-pub(crate) fn uneven_partitions(summary: &Summary, image: &Image) -> Vec<Epochs> {
-    let in_both = summary.topics.iter().filter_map(|(name, topic)| Some((topic, image.topics.get(name)?)));
-    let partitions = in_both.flat_map(|(topic, in_log)| {
-        topic.partitions.iter().filter_map(move |(id, partition)| {
-            let (state, own) = (partition.state.as_ref()?, in_log.partitions.get(id)?);
-            ((state.leader_epoch, state.zk_version) != (own.leader_epoch, own.partition_epoch)).then(|| Epochs {
-                topic: in_log.name.clone(),
-                partition_id: *id,
-                leader_epoch: own.leader_epoch.saturating_add(1),
-                partition_epoch: own.partition_epoch.saturating_add(1),
-            })
+/// that can differ from the log's. A leader can also have missed the answer to its last ISR change. If the brokers' epoch is higher, they
+/// ignore the controller. If it is lower, the controller rejects their ISR changes. They take a new partition epoch only with a new
+/// leader epoch, and only if it is not lower than theirs.
+pub(crate) fn next_partition_epochs(image: &Image) -> Vec<Epochs> {
+    let partitions = image.topics.by_id.values().flat_map(|topic| {
+        topic.partitions.iter().map(|(id, partition)| Epochs {
+            topic: topic.name.clone(),
+            partition_id: *id,
+            leader_epoch: partition.leader_epoch.saturating_add(1),
+            partition_epoch: partition.partition_epoch.saturating_add(1),
         })
     });
     partitions.collect()

@@ -43,10 +43,10 @@ impl ZooKeeper {
     }
 
     /// A broker that is the controller is left alone, because it knows the versions of the partitions' znodes.
-    pub(crate) async fn release(&self, read: &ReadHold, epoch: i32, uneven: &[Epochs]) -> Result<(), Error> {
+    pub(crate) async fn release(&self, read: &ReadHold, epoch: i32, partitions: &[Epochs]) -> Result<(), Error> {
         let connector = ExistingChroot(self.place.tree.clone());
         if read.hold.claim_epoch.is_some() {
-            apache_quorum::raise_epochs(&connector, read, uneven).await?;
+            apache_quorum::raise_epochs(&connector, read, partitions).await?;
         }
         Ok(apache_quorum::release(&connector, read, epoch).await?)
     }

@@ -3,7 +3,6 @@ use kedge_metadata_state::{
     records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},
 };
 use kedge_migration::verify::summarize;
-use kedge_tree_reader::{PartitionSummary, StateSummary, TopicSummary};
 
 use super::*;
 
@@ -72,7 +71,7 @@ fn zookeeper_may_skip_one_block_of_producer_ids_but_not_repeat_one() {
 }
 
 #[test]
-fn a_partition_whose_znode_has_another_version_gets_new_epochs_and_still_compares_equal() {
+fn a_partition_gets_new_epochs_and_still_compares_equal() {
     let partition = PartitionRecord {
         topic_id: TopicId::ONE,
         partition_id: 0,
@@ -86,15 +85,8 @@ fn a_partition_whose_znode_has_another_version_gets_new_epochs_and_still_compare
     let topic = TopicRecord { name: "t".to_owned(), topic_id: TopicId::ONE };
     let records = [MetadataRecord::Topic(topic), MetadataRecord::Partition(partition)].map(Record::Metadata);
     let image = image(ZkMigrationState::Migration, &[]).with_records(records).unwrap();
-    let uneven = |(leader_epoch, zk_version)| {
-        let state = Some(StateSummary { leader_epoch, zk_version, ..Default::default() });
-        let partitions = [(0, PartitionSummary { state, ..Default::default() })].into();
-        let topics = [("t".to_owned(), TopicSummary { topic_id: None, partitions })].into();
-        uneven_partitions(&Summary { topics, ..Default::default() }, &image)
-            .pop()
-            .map(|it| (it.leader_epoch, it.partition_epoch))
-    };
-    assert_eq!([(4, 7), (4, 5), (4, 9), (5, 7)].map(uneven), [None, Some((5, 8)), Some((5, 8)), Some((5, 8))]);
+    let wanted = Epochs { topic: "t".to_owned(), partition_id: 0, leader_epoch: 5, partition_epoch: 8 };
+    assert_eq!(next_partition_epochs(&image), [wanted]);
 
     let is_equal = |leader_epoch| {
         let mut tree = summarize(&image);

@@ -138,10 +138,11 @@ fn brokers_that_keep_running_can_change_their_isrs_after_a_rollback() {
         brokers.start_and_plan(ZooKeeperVersion::V3_9_5, &[3001], "--route apache --from first.properties");
     let mut load = Load::start(&cluster.site, &cluster.bootstrap, "orders", 1, 20);
     cluster.run("--accept-downtime --approve last-broker", 5, "--approve kraft-brokers");
-    // After an election, Apache Kafka writes the partitions' znodes again, which raises their versions.
-    kill(&cluster, 3001);
-    cluster.hook("start", 3001);
-    wait_for("the election", || number(&znode(&zookeeper, "/migration").unwrap(), "kraft_metadata_epoch") > 1);
+    // As a repair by Apache Kafka does, this raises the znodes' versions above the partition epochs.
+    for partition in 0..4 {
+        let path = format!("{CHROOT}/brokers/topics/orders/partitions/{partition}/state");
+        zookeeper.shell(&["set", &path, &zookeeper.znode(&path).unwrap().unwrap()]).unwrap().success().unwrap();
+    }
     cluster.run("--back --until format-controllers", 0, "");
     load.wait_for_more(20, SOON);
 

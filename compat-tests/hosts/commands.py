@@ -67,7 +67,7 @@ def lose_zookeeper_and_old_files(output):
     KAFKA1.shell("systemctl disable --now zookeeper; rm /etc/systemd/system/zookeeper.service")
     removable = removable_files(output)
     for host in HOSTS:
-        paths = [path for name, path in removable if name == host.name]
+        paths = sorted({path for name, path in removable if name == host.name})
         assert {"/opt/kafka/libs", "/etc/kafka/server.properties"} <= set(paths), f"{host.name}: {paths}"
         host.shell(f"rm -r {shlex.join(paths)}")
         host.reboot()

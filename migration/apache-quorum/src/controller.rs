@@ -65,16 +65,23 @@ impl Controller {
         }
     }
 
-    /// The metadata at the end of its log. None if it has none.
-    pub(crate) fn read_log(&self) -> Result<Option<StoredMetadata>, Error> {
+    fn read_log_and_damage(&self) -> Result<(Option<StoredMetadata>, Vec<String>), Error> {
         let mut damage = Vec::new();
         let config = RaftNodeConfig::new(self.node_id, self.voters.keys().copied(), &self.dir, "");
-        let log = recovery::read(&config, &mut damage).map_err(at(&self.dir))?;
-        if damage.is_empty() { Ok(log) } else { Err(Error::DamagedLog(damage.join("; "))) }
+        Ok((recovery::read(&config, &mut damage).map_err(at(&self.dir))?, damage))
     }
 
+    /// The metadata as far as its log can be read. None if it has no log.
+    pub(crate) fn read_log(&self) -> Result<Option<StoredMetadata>, Error> {
+        Ok(self.read_log_and_damage()?.0)
+    }
+
+    /// The metadata at the end of its log.
     pub(crate) fn require_log(&self) -> Result<StoredMetadata, Error> {
-        self.read_log()?.ok_or_else(|| Error::NoLog(self.dir.clone()))
+        match self.read_log_and_damage()? {
+            (_, damage) if !damage.is_empty() => Err(Error::DamagedLog(damage.join("; "))),
+            (log, _) => log.ok_or_else(|| Error::NoLog(self.dir.clone())),
+        }
     }
 
     /// What the conversion of a node's properties file needs to know. It does not ask ZooKeeper.

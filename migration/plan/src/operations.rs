@@ -111,8 +111,11 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
             (cluster(&[C::ApachePreflight]), hosts(&[H::WriteMigrationFile, H::PrepareController, H::Format]))
         }
         (Direction::Forward, StepName::Compare, _) => (vec![Operation::Apache(A::AwaitCopy)], vec![]),
-        (Direction::Back, StepName::FormatControllers, _) => {
-            (vec![Operation::Apache(A::PreviewRelease)], vec![Operation::Apache(A::Release), Operation::AwaitRollback])
+        (Direction::Back, StepName::FormatControllers, phase) => {
+            // The step may have failed before every controller had its file.
+            let files = hosts(if phase == Some(Phase::ZooKeeper) { &[H::WriteMigrationFile] } else { &[] });
+            let before = [files, vec![Operation::Apache(A::PreviewRelease)]].concat();
+            (before, vec![Operation::Apache(A::Release), Operation::AwaitRollback])
         }
         (Direction::Forward, StepName::Prepare, _) => (vec![], cluster(&[C::Prepare])),
         (Direction::Forward, StepName::Migrate, Some(Phase::ZooKeeper)) => {

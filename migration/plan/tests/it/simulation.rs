@@ -331,8 +331,9 @@ impl<'a> Simulation<'a> {
                     assert!(age >= self.dns_cache_time, "an old address is still cached");
                 }
             }
-            Operation::Host(id, HostOperation::WriteMigrationFile) if self.is_in_sync(id) => {
-                self.host(id).has_saved_settings = true;
+            Operation::Host(id, HostOperation::WriteMigrationFile) => {
+                self.apache.with_file.insert(id);
+                self.host(id).has_saved_settings |= self.is_in_sync(id);
             }
             Operation::Host(_, HostOperation::Export) => {
                 assert!(all_have(Setup::Stopped) && self.hosts.values().all(|host| host.process.is_none()));

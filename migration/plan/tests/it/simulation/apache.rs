@@ -12,6 +12,7 @@ use super::Simulation;
 
 #[derive(Clone, Default)]
 pub(crate) struct ApacheQuorum {
+    pub(super) with_file: BTreeSet<i32>,
     formatted: BTreeSet<i32>,
     /// The controllers that have run since they were formatted.
     with_log: BTreeSet<i32>,
@@ -106,6 +107,7 @@ impl Simulation<'_> {
     pub(super) fn execute_with_apache_quorum(&mut self, operation: ApacheOperation) -> Result<(), Failure> {
         let needs_stop = matches!(operation, ApacheOperation::PreviewRelease | ApacheOperation::Release);
         assert_eq!(self.running_voters().is_empty(), needs_stop, "{operation:?}");
+        assert!(self.voters().iter().all(|id| self.apache.with_file.contains(id)), "a controller has no file");
         self.pass_moment()?;
         match self.phase {
             Phase::ZooKeeper if !needs_stop => return Err(Failure::NotYet("not copied".to_owned())),

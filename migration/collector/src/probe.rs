@@ -106,7 +106,13 @@ fn apache_kafka(served: &ApiVersionsResponse) -> NodeFacts {
             .find(|it| it.name == METADATA_VERSION_FEATURE)
             .map(|it| release(it.max_version)),
     };
-    NodeFacts { program: Program::ApacheKafka, version, mode, ..Default::default() }
+    NodeFacts {
+        program: Program::ApacheKafka,
+        version,
+        mode,
+        is_migrating: served.zk_migration_ready,
+        ..Default::default()
+    }
 }
 
 fn release(highest_level: i16) -> String {

@@ -80,6 +80,8 @@ pub struct NodeFacts {
     pub version: Option<String>,
     /// Of a broker.
     pub mode: Option<Mode>,
+    /// It runs Apache Kafka with `zookeeper.metadata.migration.enable`.
+    pub is_migrating: bool,
     /// How far a Kedge node has read the metadata log.
     pub metadata_offset: i64,
     /// The active controller according to a broker in [`Mode::ZooKeeper`].

@@ -174,7 +174,12 @@ fn migration(status: &Status) -> Option<String> {
     let in_migration_mode = |node: &&Node| node.broker.as_ref().is_some_and(|it| it.mode == Some(Mode::Migration));
     let Some(it) = &status.migration else {
         let ids = Vec::from_iter(status.nodes.iter().filter(in_migration_mode).map(|node| node.id));
-        return (!ids.is_empty()).then(|| format!("{} in migration mode", named("brokers", &ids)));
+        let has_apache_quorum = status.nodes.iter().flat_map(|node| &node.controller).any(|it| it.is_migrating);
+        let parts = [
+            has_apache_quorum.then(|| "by Apache Kafka, not finalized · ZooKeeper is needed".to_owned()),
+            (!ids.is_empty()).then(|| format!("{} in migration mode", named("brokers", &ids))),
+        ];
+        return Some(Vec::from_iter(parts.into_iter().flatten()).join(" · ")).filter(|line| !line.is_empty());
     };
     let lag =
         it.mirror_lag.map(|lag| format!(" · ZooKeeper is {} behind", counted(lag, "records"))).unwrap_or_default();

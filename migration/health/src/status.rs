@@ -77,6 +77,9 @@ pub struct Controller {
     pub state: State,
     pub address: Option<String>,
     pub role: VoterRole,
+    /// It runs Apache Kafka, and needs ZooKeeper for a migration.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_migrating: bool,
     pub damaged_files: Option<usize>,
     pub scrub: Option<Scrub>,
 }
@@ -249,6 +252,7 @@ impl Controller {
             state: member.state,
             address: member.address.map(str::to_owned),
             role,
+            is_migrating: member.facts.is_some_and(|it| it.is_migrating),
             damaged_files: member.controller_report().map(|it| it.damaged_files.len()),
             scrub: member.controller_report().map(|it| it.scrub),
         }

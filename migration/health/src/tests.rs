@@ -175,6 +175,14 @@ fn the_screens() {
 }
 
 #[test]
+fn a_migration_by_apache_kafka_shows_until_its_controllers_have_left_zookeeper() {
+    let mut facts = kraft(3);
+    assert!(!text::screen(&Status::of(&facts)).contains("ZooKeeper is needed"));
+    node(&mut facts, Role::Controller, 3001).is_migrating = true;
+    assert!(text::screen(&Status::of(&facts)).contains("not finalized · ZooKeeper is needed"));
+}
+
+#[test]
 fn stale_metadata_does_not_hide_an_outage() {
     let status = Status::of(&lost_leader());
     let kinds = [Kind::NoQuorumLeader, Kind::BrokerDown, Kind::SilentLeaders, Kind::StalledWrites];

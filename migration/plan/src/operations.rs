@@ -173,6 +173,8 @@ pub fn before_restart(procedure: &Procedure, id: BrokerId, intent: Intent, is_fi
         }
         // In migration mode, a broker reads the topics' configs from ZooKeeper. With wrong ones, it could delete records.
         (StepName::KraftBrokers, Setup::Migration) => Some(Operation::Apache(ApacheOperation::Verify)),
+        // A difference would close the way back behind this broker.
+        (StepName::KraftBrokers, _) if is_first => Some(Operation::Apache(ApacheOperation::Verify)),
         // From its first restart on, any election can finalize.
         (StepName::Finalize, _) if is_first => Some(Operation::Apache(ApacheOperation::CheckFinalization)),
         _ => None,

@@ -115,8 +115,6 @@ impl Procedure {
         let cluster = layout.cluster;
         let steps = steps::steps(layout);
         let node_ids = cluster.brokers.keys().chain(layout.voters.keys());
-        let restarts_only_voter = steps.iter().any(|step| step.name == StepName::OnlyVoter)
-            || (layout.route == Route::Apache && layout.voters.len() < FAULT_TOLERANT_VOTERS);
         Procedure {
             format: FORMAT,
             id,
@@ -129,7 +127,7 @@ impl Procedure {
             has_client_file: files.texts.contains_key(CLIENT_FILE),
             release_version: layout.release_version().map(str::to_owned),
             has_downtime: layout.route != Route::Offline
-                && (cluster.partitions_without_spare_replica > 0 || restarts_only_voter),
+                && (cluster.partitions_without_spare_replica > 0 || steps::controller_downtime(layout).is_some()),
             nodes: node_ids.map(|id| (*id, Node::new(layout, files, *id))).collect(),
             steps,
         }

@@ -115,14 +115,13 @@ pub struct Comparison {
 pub struct Downtime {
     /// Which partitions, and when.
     partitions: Option<String>,
-    replaces_only_voter: bool,
+    /// When the quorum has no majority.
+    controller: Option<&'static str>,
 }
 
 impl fmt::Display for Downtime {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let controller =
-            self.replaces_only_voter.then_some("no active controller while Apache Kafka 4 replaces the only voter");
-        let causes: Vec<&str> = self.partitions.as_deref().into_iter().chain(controller).collect();
+        let causes: Vec<&str> = self.partitions.as_deref().into_iter().chain(self.controller).collect();
         f.write_str(&if causes.is_empty() { "none".to_owned() } else { causes.join("; ") })
     }
 }
@@ -138,7 +137,7 @@ impl Comparison {
         let count = layout.separate_controllers().len();
         self.new_machines = count;
         self.handover_controller_restarts = if self.route.has_separate_controllers() { count } else { 0 };
-        self.downtime.replaces_only_voter = steps::steps(layout).iter().any(|step| step.name == StepName::OnlyVoter);
+        self.downtime.controller = steps::controller_downtime(layout);
     }
 
     /// The restarts of the handover in words. None if the route ends on Apache Kafka 4 without one.
@@ -295,6 +294,10 @@ fn problem_view(problem: &Problem, route: Route) -> ProblemView {
     if problem.code == codes::FILE_REJECTED_VALUES && matches!(route, Route::Combined | Route::Kedge) {
         view.is_blocking = false;
     }
+    if problem.code == codes::SETTINGS_UNCOMPARED && route == Route::Apache {
+        view.fix = "The controllers get the values in the file of --from. Check that the other brokers have the same."
+            .to_owned();
+    }
     // The usual fix for these two names `--without-broker`, but a runbook waits for all replicas after each restart.
     if [codes::DEAD_BROKER, codes::UNDER_REPLICATED].contains(&problem.code) {
         view.fix =
@@ -413,7 +416,7 @@ fn compare(cluster: &Cluster, route: Route, target: Target) -> Comparison {
         handover_broker_restarts,
         handover_controller_restarts: new_machines,
         new_machines,
-        downtime: Downtime { partitions, replaces_only_voter: false },
+        downtime: Downtime { partitions, controller: None },
         way_back,
         old_version_lost_at: old_version_lost_at(cluster, route, target),
         obstacles: wrong_target(route, target).map_or_else(|| obstacles(cluster, route), |it| vec![it.to_owned()]),

@@ -436,6 +436,15 @@ pub fn steps(layout: &Layout<'_>) -> Vec<Step> {
     steps.0
 }
 
+/// When a live route leaves the cluster without an active controller, because the quorum is too small.
+pub(crate) fn controller_downtime(layout: &Layout<'_>) -> Option<&'static str> {
+    if layout.route == Route::Apache && layout.voters.len() < FAULT_TOLERANT_VOTERS {
+        return Some("no active controller while a voter restarts, because there are fewer than three");
+    }
+    let replaces_only_voter = steps(layout).iter().any(|step| step.name == StepName::OnlyVoter);
+    replaces_only_voter.then_some("no active controller while Apache Kafka 4 replaces the only voter")
+}
+
 /// The steps that follow every route. A node whose restart fails goes back to its last setup, which `back_to` cannot name for all.
 pub(crate) fn clean_up(nodes: &[BrokerId]) -> Vec<Step> {
     let mut steps = Steps::default();

@@ -215,7 +215,7 @@ impl<'a> Driver<'a> {
         }
         if self.procedure.has_downtime && !self.settings.accepts_downtime && !self.is_going_back() {
             return Err(failed(
-                "Some partitions have no spare replica, or the quorum has only one voter, so the restarts cause downtime. Pass \
+                "Some partitions have no spare replica, or the quorum has too few voters, so the restarts cause downtime. Pass \
                  --accept-downtime, or add replicas or voters and write the plan again.",
             ));
         }

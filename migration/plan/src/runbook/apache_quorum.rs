@@ -63,7 +63,7 @@ impl Runbook<'_> {
                 "Repeat this command until the copy is complete, and its verdict is `equal`. Then create a topic through each \
                  broker, to see that it has heard from the quorum."
             }
-            ApacheOperation::Verify => "The broker will read its topics' configs from ZooKeeper, so the verdict must be `equal`.",
+            ApacheOperation::Verify => "A broker in migration mode reads its topics' configs from ZooKeeper, so the verdict must be `equal`.",
             ApacheOperation::CheckFinalization => "Compare, and check that no broker is left behind.",
             ApacheOperation::PreviewRelease => {
                 "Compare ZooKeeper with each controller's log. **Go on only if this succeeds on a majority of them.** Otherwise, \

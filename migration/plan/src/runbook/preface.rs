@@ -4,7 +4,12 @@ use kedge_files::names::run::{CLIENT_FILE, SECRET_FILE};
 use kedge_report::view::quoted;
 
 use super::Runbook;
-use crate::{controller_listener::Credentials, routes::Plan, steps::Target, upgrade::Upgrade};
+use crate::{
+    controller_listener::Credentials,
+    routes::{Plan, Route},
+    steps::Target,
+    upgrade::Upgrade,
+};
 
 /// The commands' `--bootstrap-server` has at most this many brokers.
 const BOOTSTRAP_SERVERS: usize = 3;
@@ -57,10 +62,11 @@ impl Runbook<'_> {
             self.say(&files.to_do.iter().map(|to_do| format!("- {to_do}")).collect::<Vec<_>>().join("\n"));
         }
         if layout.cluster.brokers.keys().any(|id| layout.needs_additions(*id)) {
-            self.say(
-                "The steps append lines to a copy of each broker's file. A line that repeats a key replaces the earlier \
-                 one, and Kedge logs a warning about it that you can ignore.",
-            );
+            let warning = ", and Kedge logs a warning about it that you can ignore";
+            self.say(&format!(
+                "The steps append lines to a copy of each broker's file. A line that repeats a key replaces the earlier one{}.",
+                if layout.route == Route::Apache { "" } else { warning }
+            ));
         }
         self.repeat_warnings(plan);
         self.say("Set these variables in every shell, and correct the installations for your hosts, as far as the steps use them:");

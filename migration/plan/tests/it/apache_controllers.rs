@@ -87,9 +87,13 @@ fn no_copy_begins_without_approval() {
 }
 
 #[test]
-fn a_difference_stops_the_finalization_and_the_return_of_a_broker() {
+fn a_difference_stops_the_finalization_and_each_change_of_a_brokers_mode() {
     let plan = procedure(Route::Apache, 3);
-    let mut world = Simulation::new(&plan, 5);
+    let mut world = in_dual_write(&plan, 5);
+    world.apache.differs = true;
+    assert_fails(run(&plan, FORWARD, &mut world), "differs");
+    assert!(world.hosts.values().all(|host| host.configured == Setup::Migration));
+    world.apache.differs = false;
     run(&plan, until(StepName::KraftBrokers), &mut world).unwrap();
     world.apache.differs = true;
     let stops = world.stop_order.len();

@@ -41,7 +41,11 @@ fn restarts(procedure: &Procedure, step: &ComingStep) -> String {
         step.restarts.iter().map(|(id, setup)| (*id, procedure.program(*id, *setup))).collect();
     let line = |run: &[(BrokerId, String)]| {
         let names = procedure.node_names(&run.iter().map(|(id, _)| *id).collect::<Vec<_>>());
-        wrapped(INDENT, &format!("{names}: to {}", run[0].1))
+        let is_removed = !procedure.nodes[&run[0].0].runs_in(step.restarts[0].1);
+        wrapped(
+            INDENT,
+            &if is_removed { format!("{names}: to be stopped") } else { format!("{names}: to {}", run[0].1) },
+        )
     };
     programs.chunk_by(|a, b| a.1 == b.1).map(line).collect()
 }
@@ -99,12 +103,20 @@ impl Preview<'_> {
         match self.coming.steps.iter().filter(is_rolling).map(|step| step.restarts.len()).sum::<usize>() {
             0 => String::new(),
             count => {
-                let quiet = span((self.quiet_period.as_millis() * count as u128) as i64);
+                let quiet = match self.quiet_period.as_millis() * count as u128 {
+                    0 => String::new(),
+                    ms => format!("{} of quiet periods, and ", span(ms as i64)),
+                };
                 let has_voters_first = procedure.rolling.is_some() && procedure.voters().next().is_some();
                 let order = if has_voters_first { "among the voters" } else { "in each step" };
+                let together =
+                    match self.coming.steps.iter().filter(|it| !is_rolling(it) && !it.restarts.is_empty()).count() {
+                        0 => String::new(),
+                        steps => format!(", and {steps} of all controllers at once"),
+                    };
                 let text = format!(
-                    "{}, one at a time, with the active controller last {order}. They take {quiet} of quiet periods, and as long as \
-                     the nodes need to stop, start and catch up.",
+                    "{}, one at a time, with the active controller last {order}{together}. They take {quiet}as long as the nodes \
+                     need to stop, start and catch up.",
                     counted(count, "restarts")
                 );
                 wrapped("time     ", &text)

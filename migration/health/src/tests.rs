@@ -178,7 +178,7 @@ fn the_screens() {
 fn a_migration_by_apache_kafka_shows_until_its_controllers_have_left_zookeeper() {
     let mut facts = kraft(3);
     assert!(!text::screen(&Status::of(&facts)).contains("ZooKeeper is needed"));
-    node(&mut facts, Role::Controller, 3001).is_migrating = true;
+    node(&mut facts, Role::Controller, 1).is_migrating = true;
     assert!(text::screen(&Status::of(&facts)).contains("not finalized · ZooKeeper is needed"));
 }
 

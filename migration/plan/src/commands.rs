@@ -284,8 +284,9 @@ impl Commands {
 
 /// The command without its options, for messages.
 pub fn name(arguments: &[String]) -> String {
-    let shown =
-        arguments.iter().filter(|word| !word.starts_with('-') || ["--execute", "--dry-run"].contains(&word.as_str()));
+    let shown = arguments
+        .iter()
+        .filter(|word| !word.starts_with('-') || ["--execute", "--dry-run", "--check-config"].contains(&word.as_str()));
     format!("kedge {}", shown.cloned().collect::<Vec<_>>().join(" "))
 }
 

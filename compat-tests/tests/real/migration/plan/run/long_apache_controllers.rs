@@ -161,43 +161,66 @@ fn brokers_that_keep_running_can_change_their_isrs_after_a_rollback() {
     assert_nothing_is_lost(&cluster, load);
 }
 
-/// Kills one node or ZooKeeper at a random moment of each run, and then does what an operator would do.
-fn run_under_faults(cluster: &Hooked, zookeeper: &mut ZooKeeperEnsemble, random: &mut Random, options: &str) {
-    const FAULTS: usize = 3;
-    for attempt in 0..FAULTS + 4 {
+/// Kills a random node or ZooKeeper, and starts it again after a while.
+fn cause_fault(cluster: &Hooked, zookeeper: &mut ZooKeeperEnsemble, random: &mut Random) {
+    let running: Vec<i32> = cluster.node_ids().into_iter().filter(|id| cluster.pid(*id).is_some()).collect();
+    let victim = running.get(random.below(running.len() + 1)).copied();
+    println!("killing {victim:?}");
+    match victim {
+        Some(id) => kill(cluster, id),
+        None => zookeeper.kill_server(0),
+    }
+    sleep(Duration::from_secs(random.within(1..25)));
+    match victim {
+        Some(id) => drop(cluster.hook("start", id)),
+        None => zookeeper.restart_server(0).unwrap(),
+    }
+}
+
+/// Does what the last message of a paused run asks for.
+fn follow_advice(cluster: &Hooked, zookeeper: &ZooKeeperEnsemble, message: &str) {
+    if message.contains("Restart the active controller") && !message.contains("The controllers run again") {
+        let leader = number(&znode(zookeeper, "/controller").unwrap(), "brokerid") as i32;
+        kill(cluster, leader);
+        cluster.hook("start", leader);
+    }
+    // A broker exits if ZooKeeper still has the session of its killed process.
+    for id in cluster.node_ids() {
+        if ["is not running", "on 127.0.0.1 is DOWN"].iter().any(|text| message.contains(&format!(" {id} {text}"))) {
+            sleep(Duration::from_secs(20));
+            cluster.hook("start", id);
+        }
+    }
+}
+
+/// Kills the run and causes a fault soon after the run has printed each of `moments`. Each may pause it twice.
+fn run_under_faults(
+    (cluster, zookeeper, random): (&Hooked, &mut ZooKeeperEnsemble, &mut Random),
+    options: &str,
+    moments: &[&str],
+) {
+    let mut left = moments.iter().peekable();
+    for _ in 0..=3 * moments.len() {
         let mut run = cluster.start_run(&format!("{options} --wait-timeout 120"));
-        if attempt < FAULTS {
-            sleep(Duration::from_millis(random.within(5_000..40_000)));
-            let running: Vec<i32> = cluster.node_ids().into_iter().filter(|id| cluster.pid(*id).is_some()).collect();
-            let victim = running.get(random.below(running.len() + 1)).copied();
-            println!("attempt {attempt} of {options}: killing {victim:?}");
+        let log = run.log().to_owned();
+        let status = eventually(hooked::RUN_TIME, "the next moment, or the end of the run", || {
+            let is_due = left.peek().is_some_and(|moment| fs::read_to_string(&log).unwrap().contains(*moment));
+            if is_due { Some(None) } else { run.exit_status().map(Some) }
+        });
+        let Some(status) = status.unwrap() else {
+            println!("at {}", left.next().unwrap());
+            sleep(Duration::from_millis(random.within(0..1_000)));
             run.kill_hard();
-            match victim {
-                Some(id) => kill(cluster, id),
-                None => zookeeper.kill_server(0),
-            }
-            sleep(Duration::from_secs(random.within(1..25)));
-            match victim {
-                Some(id) => drop(cluster.hook("start", id)),
-                None => zookeeper.restart_server(0).unwrap(),
-            }
+            cause_fault(cluster, zookeeper, random);
             continue;
-        }
-        let status = eventually(hooked::RUN_TIME, "the end of the run", || run.exit_status()).unwrap();
-        let log = fs::read_to_string(run.log()).unwrap();
-        let end = log.lines().last().unwrap();
-        println!("attempt {attempt} of {options}: {end}");
+        };
+        let text = fs::read_to_string(log).unwrap();
+        let end = text.lines().last().unwrap();
+        println!("{options}: {end}");
         if status.success() {
-            return;
+            return assert_eq!(left.next(), None);
         }
-        if end.contains("Restart the active controller") && !end.contains("The controllers run again") {
-            let leader = number(&znode(zookeeper, "/controller").unwrap(), "brokerid") as i32;
-            kill(cluster, leader);
-            cluster.hook("start", leader);
-        }
-        // A broker exits if ZooKeeper still has the session of its killed process.
-        let failed = cluster.node_ids().into_iter().filter(|id| end.contains(&format!("{id} is not running")));
-        failed.for_each(|id| drop(cluster.hook("start", id)));
+        follow_advice(cluster, zookeeper, end);
     }
     panic!("the run does not end: {options}");
 }
@@ -205,12 +228,17 @@ fn run_under_faults(cluster: &Hooked, zookeeper: &mut ZooKeeperEnsemble, random:
 fn chaos(seed: u64) {
     let (cluster, mut zookeeper, load) = start(3, &CONTROLLERS, "");
     let mut random = Random::new(seed);
-    run_under_faults(&cluster, &mut zookeeper, &mut random, &format!("{TO_KRAFT} --until kraft-brokers"));
+    let steps = ["other-brokers", "last-broker", "compare", "kraft-brokers"]
+        .map(|step| format!(r#""event":"step","step":"{step}""#));
+    let forward = format!("{TO_KRAFT} --until kraft-brokers");
+    run_under_faults((&cluster, &mut zookeeper, &mut random), &forward, &steps.each_ref().map(String::as_str));
+    let (stopping, starting) = (r#""event":"stopping""#, r#""event":"starting""#);
     if seed.is_multiple_of(2) {
-        run_under_faults(&cluster, &mut zookeeper, &mut random, "--back");
+        let moments = [starting, r#""event":"stopping","node_id":300"#, "apache release --execute"];
+        run_under_faults((&cluster, &mut zookeeper, &mut random), "--back", &moments);
         assert_on_zookeeper(&cluster, &zookeeper, "afterwards");
     } else {
-        run_under_faults(&cluster, &mut zookeeper, &mut random, "--approve finalize");
+        run_under_faults((&cluster, &mut zookeeper, &mut random), "--approve finalize", &[stopping, starting]);
         assert_migrated(&cluster, zookeeper);
     }
     assert_nothing_is_lost(&cluster, load);

@@ -10,6 +10,7 @@ Jars come from KEDGE_CACHE (default ~/.cache/kedge), the Maven repository that t
 """
 
 import json
+import math
 import os
 import pathlib
 import re
@@ -18,6 +19,7 @@ import tempfile
 import zipfile
 
 KAFKA = "3.9.2"
+NEWER_KAFKA = "4.4.0"
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCHEMAS = ROOT / "broker" / "protocol" / "schemas"
 M2 = pathlib.Path(os.environ.get("KEDGE_CACHE", pathlib.Path.home() / ".cache" / "kedge")) / "m2"
@@ -25,6 +27,11 @@ JARS = ["kafka-clients", "kafka-metadata", "kafka-group-coordinator", "kafka-tra
 
 # Share groups, unstable in 3.9.
 UNSTABLE_KEYS = {76, 77, 78, 79, 83, 84, 85, 86, 87}
+
+# These APIs also get the versions of NEWER_KAFKA. Kedge's own clients send the newest version that the codec has.
+NEWER_APIS = ["Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "ApiVersions", "DescribeLogDirs",
+              "DeleteGroups", "AlterPartitionReassignments", "Vote", "UpdateFeatures", "DescribeCluster", "ListTransactions",
+              "ConsumerGroupHeartbeat", "ConsumerGroupDescribe"]
 
 CONTROL_RECORDS = ["LeaderChangeMessage", "SnapshotHeaderRecord", "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"]
 GROUP_RECORDS = ["OffsetCommitKey", "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue"]
@@ -66,15 +73,15 @@ EXTRA_CONTROL = [{
 }]
 
 
-def jar_path(artifact):
-    return M2 / "org/apache/kafka" / artifact / KAFKA / f"{artifact}-{KAFKA}.jar"
+def jar_path(artifact, release):
+    return M2 / "org/apache/kafka" / artifact / release / f"{artifact}-{release}.jar"
 
 
-def fetch_jars():
-    if all(jar_path(a).exists() for a in JARS):
+def fetch_jars(release):
+    if all(jar_path(a, release).exists() for a in JARS):
         return
     dependencies = "".join(
-        f"<dependency><groupId>org.apache.kafka</groupId><artifactId>{a}</artifactId><version>{KAFKA}</version></dependency>"
+        f"<dependency><groupId>org.apache.kafka</groupId><artifactId>{a}</artifactId><version>{release}</version></dependency>"
         for a in JARS)
     with tempfile.TemporaryDirectory() as folder:
         pom = pathlib.Path(folder) / "pom.xml"
@@ -85,16 +92,45 @@ def fetch_jars():
                         f"-Dmdep.outputFile={folder}/cp.txt"], check=True)
 
 
-def load_definitions():
+def load_definitions(release):
+    fetch_jars(release)
     definitions = {}
     for artifact in JARS:
-        with zipfile.ZipFile(jar_path(artifact)) as jar:
+        with zipfile.ZipFile(jar_path(artifact, release)) as jar:
             for entry in jar.namelist():
                 if re.match(r"common/(message|metadata)/\w+\.json$", entry):
                     text = re.sub(r"(^|\s)//.*$", "", jar.read(entry).decode(), flags=re.M)
                     definition = json.loads(text)
                     definitions[definition["name"]] = definition
     return definitions
+
+
+def bounds(versions: str) -> tuple[int, float]:
+    numbers = [int(number) for number in re.findall(r"\d+", versions)]
+    return numbers[0], math.inf if versions.endswith("+") else numbers[-1]
+
+
+def add_newer_fields(fields: list[dict], newer_fields: list[dict], last_version: float) -> None:
+    """Applies what happens after `last_version`: fields begin and end. Kafka 4 lacks old fields, and has renamed some."""
+    position = 0
+    for newer in newer_fields:
+        names = [field["name"] for field in fields]
+        first, last = bounds(newer["versions"])
+        if newer["name"] in names:
+            position = names.index(newer["name"]) + 1
+            field = fields[position - 1]
+            if last_version <= last < bounds(field["versions"])[1]:
+                field.update(versions=f"{bounds(field['versions'])[0]}-{last}", ignorable=newer.get("ignorable"))
+            add_newer_fields(field.get("fields", []), newer.get("fields", []), last_version)
+        elif first > last_version:
+            fields.insert(position, newer)
+            position += 1
+
+
+def add_newer_versions(definition: dict, newer: dict) -> None:
+    first, last = bounds(definition["validVersions"])
+    add_newer_fields(definition["fields"], newer["fields"], last)
+    definition["validVersions"] = f"{first}-{bounds(newer['validVersions'])[1]}"
 
 
 def field_lines(field, indent, lazy):
@@ -144,14 +180,6 @@ def snake(name):
 
 def write(name, definitions):
     text = "\n\n".join("\n".join(message_lines(d)) for d in definitions) + "\n"
-    if name.startswith("api_68_"):
-        # Version 1 is of Kafka 4.0: librdkafka sends no other.
-        text = text.replace("versions=0 ", "versions=0-1 ")
-        text = text.replace("  ServerAssignor ", "  SubscribedTopicRegex string 1+ null=1+ default=null\n  ServerAssignor ")
-    if name.startswith("api_52_"):
-        # Version 2 is of Kafka 4.0. A voter whose pre-vote is not understood starts a real election.
-        text = text.replace("versions=0-1 ", "versions=0-2 ")
-        text = text.replace("      LastOffset int64 0+\n", "      LastOffset int64 0+\n      PreVote bool 2+\n")
     if name.startswith("api_74_"):
         # Version 1 is of Kafka 4.1, which calls this API ListConfigResources.
         text = text.replace("versions=0 ", "versions=0-1 ")
@@ -161,12 +189,14 @@ def write(name, definitions):
         # Kafka 4.1 added this field.
         last = "  expireTimestamp int64 1 default=-1 ignorable\n"
         text = text.replace(last, last + "  topicId uuid 4+ tag=0 ignorable\n")
-    (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {KAFKA}, by scripts/xtask/convert_schemas.py.\n\n{text}")
+    releases = f"{KAFKA} and {NEWER_KAFKA}" if definitions[0]["name"].removesuffix("Request") in NEWER_APIS else KAFKA
+    (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {releases}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 
 def main():
-    fetch_jars()
-    definitions = load_definitions()
+    definitions, newer = load_definitions(KAFKA), load_definitions(NEWER_KAFKA)
+    for name in [api + kind for api in NEWER_APIS for kind in ["Request", "Response"]]:
+        add_newer_versions(definitions[name], newer[name])
     SCHEMAS.mkdir(parents=True, exist_ok=True)
     for old in SCHEMAS.glob("*.schema"):
         old.unlink()

@@ -38,6 +38,8 @@ pub const BROKERS: i8 = 1;
 pub const CONTROLLERS: i8 = 2;
 /// No limit on the version of a request.
 pub const ANY_VERSION: i16 = i16::MAX;
+/// The last version of OffsetCommit that has the topics' names.
+pub const OFFSET_COMMIT_BY_NAME: i16 = 9;
 
 /// The node that a request must be sent to.
 #[derive(Clone, Copy, Debug)]

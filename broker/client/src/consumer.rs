@@ -459,5 +459,6 @@ pub fn list_offsets<'a>(
         replica_id: -1,
         isolation_level: i8::from(read_committed),
         topics: topics.into_iter().map(topic).collect(),
+        ..Default::default()
     }
 }

@@ -8,6 +8,7 @@
 //! - [`transactions`]: transactional IDs, and the markers that complete their transactions.
 //! - [`producer_ids`]: assigns producer IDs from blocks that the controller allocates.
 //! - [`internal_topics`]: identifies the internal topics and defines how they are created.
+//! - [`name_regex`]: the regular expressions with which clients select topics and transactional IDs.
 //!
 //! # Safety arguments
 //!
@@ -26,6 +27,7 @@ pub mod groups;
 pub mod internal_topics;
 pub mod log;
 pub mod machine;
+pub mod name_regex;
 pub mod producer_ids;
 mod shard;
 mod shards;

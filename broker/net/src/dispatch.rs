@@ -1,5 +1,7 @@
 //! The table ApiKey → versions → handler. ApiVersions is made from it, so what is not served is not listed.
 
+mod api_versions;
+
 use std::{
     collections::BTreeMap,
     future::{Future, ready},
@@ -14,14 +16,15 @@ use kedge_protocol::{
     ApiKey, ErrorCode, Message, Request,
     header::{self, RequestHeader},
     messages::{
-        ApiVersionsRequest, ApiVersionsResponse, ProduceRequest, ProduceResponse, SaslAuthenticateRequest,
-        SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse, api_versions_response::ApiVersion,
+        ApiVersionsResponse, ProduceRequest, ProduceResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
+        SaslHandshakeRequest, SaslHandshakeResponse,
     },
     wire::{Decoder, Encoder, ErrorCounts},
 };
 
 use tokio::{sync::watch, time::timeout};
 
+pub use self::api_versions::client_software;
 use crate::{
     blocking::may_block_in_each_step,
     context::{Operation, RequestContext, Resource},
@@ -29,7 +32,6 @@ use crate::{
     limits::LARGE_MESSAGE_BYTES,
     progress::{Later, Progress},
     quotas::Bill,
-    refusals::NAME_MAX,
     reply::{FileRange, Reply},
     request_name::RequestName,
     response_budget::{Charge, is_listing},
@@ -113,6 +115,16 @@ pub struct ApiTable {
     features: Option<FeatureReport>,
     hold: Option<Hold>,
     at_times: Vec<AtTimes>,
+    later_versions: Option<LaterVersions>,
+    /// The cluster ID and the node ID with which ApiVersions compares those that a client expects.
+    identity: Option<(String, i32)>,
+}
+
+/// Versions that are always served, but listed only at times.
+struct LaterVersions {
+    /// The last version of each API that is listed otherwise.
+    above: &'static [(ApiKey, i16)],
+    are_listed: Box<dyn Fn() -> bool + Send + Sync>,
 }
 
 /// APIs that come and go with the cluster's authority, or with a feature.
@@ -168,6 +180,21 @@ impl ApiTable {
         keys: impl Into<Vec<ApiKey>>,
     ) {
         self.at_times.push(AtTimes { keys: keys.into(), are_served: Box::new(are_served) });
+    }
+
+    /// Lists the versions above these only while `are_listed` says so. They are served even then, because a client asks for the list only
+    /// once on each connection.
+    pub fn list_later_versions_only_while(
+        &mut self,
+        are_listed: impl Fn() -> bool + Send + Sync + 'static,
+        above: &'static [(ApiKey, i16)],
+    ) {
+        self.later_versions = Some(LaterVersions { above, are_listed: Box::new(are_listed) });
+    }
+
+    /// Makes ApiVersions send a client back to its bootstrap servers if it expects another cluster or node (KIP-1242).
+    pub fn identify_as(&mut self, cluster_id: &str, node_id: i32) {
+        self.identity = Some((cluster_id.to_owned(), node_id));
     }
 
     /// Removes the handler of an API, so that another can take its place.
@@ -324,55 +351,6 @@ impl ApiTable {
         };
         Progress::Done(Handled::Close(reason))
     }
-
-    /// A version we do not know is answered as version 0 with error 35 and the range of ApiVersions alone; its body is not parsed.
-    fn handle_api_versions(&self, context: &RequestContext, mut input: Decoder) -> Handled {
-        let known = ApiVersionsRequest::MIN_VERSION..=ApiVersionsRequest::MAX_VERSION;
-        let (api_version, response) = if !known.contains(&context.api_version) {
-            (0, self.api_versions(ErrorCode::UNSUPPORTED_VERSION, false, &|key| key == ApiKey::API_VERSIONS))
-        } else {
-            match ApiVersionsRequest::decode(context.api_version, &mut input) {
-                Err(error) => {
-                    return Handled::Close(format!("cannot parse ApiVersions v{}: {error}", context.api_version));
-                }
-                Ok(request) if context.api_version >= 3 && !is_software_identity_valid(&request) => {
-                    (context.api_version, self.api_versions(ErrorCode::INVALID_REQUEST, false, &|_| false))
-                }
-                Ok(request) => {
-                    let is_kedge = request.client_software_name == KEDGE_SOFTWARE;
-                    let mut response = self.api_versions(ErrorCode::NONE, is_kedge, &|_| true);
-                    // Java clients before 3.9 fail on a range that begins with 0; v4 says that it is understood.
-                    response.supported_features.retain(|range| range.min_version > 0 || context.api_version >= 4);
-                    (context.api_version, response)
-                }
-            }
-        };
-        let bill = context.bill(0);
-        finish::<ApiVersionsRequest>(api_version, context.correlation_id, response.into(), bill)
-    }
-
-    fn api_versions(&self, error: ErrorCode, is_kedge: bool, include: &dyn Fn(ApiKey) -> bool) -> ApiVersionsResponse {
-        let own = (ApiKey::API_VERSIONS.0, ApiVersionsRequest::MIN_VERSION..=ApiVersionsRequest::MAX_VERSION);
-        let is_listed = |key: i16, entry: &ApiEntry| (entry.listed || is_kedge) && self.is_there(ApiKey(key));
-        let listed = self.entries.iter().filter(|(key, entry)| is_listed(**key, entry));
-        let mut ranges: BTreeMap<i16, RangeInclusive<i16>> =
-            listed.map(|(key, entry)| (*key, entry.versions.clone())).collect();
-        ranges.insert(own.0, own.1);
-        let mut response = ApiVersionsResponse { error_code: error.0, ..Default::default() };
-        response.api_keys = ranges
-            .into_iter()
-            .filter(|(key, _)| include(ApiKey(*key)))
-            .map(|(key, versions)| ApiVersion {
-                api_key: key,
-                min_version: *versions.start(),
-                max_version: *versions.end(),
-            })
-            .collect();
-        if let (Some(features), ErrorCode::NONE) = (&self.features, error) {
-            features(&mut response);
-        }
-        response
-    }
 }
 
 /// Reads requests for a handler and writes its answers.
@@ -477,27 +455,6 @@ async fn on_bill<T>(bill: &mut Option<Bill>, work: Pin<&mut impl Future<Output =
     }
 }
 
-/// What a client calls itself in a request of ApiVersions: software and version.
-pub fn client_software(header: &RequestHeader, frame: &Bytes) -> Option<Arc<str>> {
-    let (_, mut input) = read_header(frame.clone()).ok()?;
-    let request = ApiVersionsRequest::decode(header.api_version, &mut input).ok()?;
-    let (name, version) = (&request.client_software_name, &request.client_software_version);
-    let is_short = name.len() + version.len() < NAME_MAX;
-    (is_short && is_software_identity_valid(&request)).then(|| format!("{name} {version}").into())
-}
-
-/// KIP-511: letters and digits, with `-` and `.` inside.
-fn is_software_identity_valid(request: &ApiVersionsRequest) -> bool {
-    let is_valid = |text: &str| {
-        let edge = |byte: Option<&u8>| byte.is_some_and(u8::is_ascii_alphanumeric);
-        let bytes = text.as_bytes();
-        edge(bytes.first())
-            && edge(bytes.last())
-            && bytes.iter().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'.'))
-    };
-    is_valid(&request.client_software_name) && is_valid(&request.client_software_version)
-}
-
 /// Frames an answer. Here alone its sender is charged, and told for how long it will not be heard.
 pub(crate) fn finish<R: Request>(
     api_version: i16,
@@ -568,6 +525,7 @@ pub fn read_header(frame: Bytes) -> Result<(RequestHeader, Decoder), InvalidRequ
 #[cfg(test)]
 mod tests {
     use super::*;
+    use kedge_protocol::messages::ApiVersionsRequest;
 
     async fn ask(api_version: i16, body: Bytes) -> Decoder {
         let mut apis = ApiTable::new();

@@ -107,6 +107,7 @@ pub(crate) fn own_identity() -> ApiVersionsRequest {
     ApiVersionsRequest {
         client_software_name: KEDGE_SOFTWARE.to_owned(),
         client_software_version: KEDGE_VERSION.to_owned(),
+        ..Default::default()
     }
 }
 

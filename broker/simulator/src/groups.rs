@@ -37,7 +37,11 @@ pub(crate) async fn commit(mut client: Client, witness: Arc<Witness>, group: Str
         let Some((generation_id, member_id)) = membership.clone() else { continue };
         let (partition_index, committed_offset) = (PLACE.partition, offset);
         let partition = OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() };
-        let topic = OffsetCommitRequestTopic { name: PLACE.topic.to_owned(), partitions: vec![partition] };
+        let topic = OffsetCommitRequestTopic {
+            name: PLACE.topic.to_owned(),
+            partitions: vec![partition],
+            ..Default::default()
+        };
         let request = OffsetCommitRequest {
             group_id: group.clone(),
             generation_id_or_member_epoch: generation_id,

@@ -328,7 +328,7 @@ async fn ask_for_end(
         ..Default::default()
     };
     let topics = vec![ListOffsetsTopic { name: place.topic.to_owned(), partitions: vec![partition] }];
-    let request = ListOffsetsRequest { replica_id: -1, isolation_level: 0, topics };
+    let request = ListOffsetsRequest { replica_id: -1, isolation_level: 0, topics, ..Default::default() };
     let answer = client.ask(leader_id, 5, &request).await.map_err(|_| None)?;
     let partition = answer.topics.into_iter().flat_map(|topic| topic.partitions).next().ok_or(None)?;
     code(partition.error_code).map_err(Some)?;

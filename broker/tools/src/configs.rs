@@ -162,7 +162,7 @@ impl ClientFlags {
 
 /// What configs are of.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Entity {
+pub(crate) enum Entity {
     Topic(String),
     EveryTopic,
     Broker(i32),
@@ -532,7 +532,7 @@ fn describe_entity(entity: &Entity, configs: &[DescribeConfigsResourceResult], a
     text
 }
 
-async fn configs_of(
+pub(crate) async fn configs_of(
     client: &mut AdminClient,
     entity: &Entity,
 ) -> Result<Vec<DescribeConfigsResourceResult>, ToolError> {

@@ -1,10 +1,15 @@
 //! `kedge features`: Kafka 3.9's `kafka-features.sh`.
 
+mod min_isr;
+
 use std::io::Write;
 
 use clap::{Args, Subcommand};
 use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
-use kedge_metadata_state::{MetadataVersion, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_metadata_state::{
+    MetadataVersion,
+    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
+};
 use kedge_protocol::{
     ErrorCode,
     messages::{
@@ -18,6 +23,9 @@ use super::{Connection, ToolError, block_on, check};
 /// UpdateFeatures' `UpgradeType`.
 const UPGRADE: i8 = 1;
 const DOWNGRADE: i8 = 2;
+const ELR_FEATURE: &str = "eligible.leader.replicas.version";
+/// The last version of UpdateFeatures that has a result for each feature.
+const LAST_VERSION_WITH_RESULTS: i16 = 1;
 
 /// Arguments of `kedge features`.
 #[derive(Debug, Args)]
@@ -37,6 +45,13 @@ enum Command {
     Upgrade(Levels),
     /// Lowers feature levels.
     Downgrade(Levels),
+    /// Makes the brokers' min.insync.replicas the cluster-wide default. Run it before Apache Kafka 4's kafka-features.sh enables
+    /// eligible leader replicas, which could otherwise lower that value. The command upgrade does it by itself.
+    PinMinIsr {
+        /// Only checks that the brokers agree.
+        #[arg(long)]
+        dry_run: bool,
+    },
 }
 
 #[derive(Debug, Args)]
@@ -71,9 +86,11 @@ pub fn run(args: &FeaturesArgs, out: &mut impl Write) -> Result<(), ToolError> {
         match &args.command {
             Command::Upgrade(levels) => update(&mut client, levels, (UPGRADE, "upgrade"), out).await,
             Command::Downgrade(levels) => update(&mut client, levels, (DOWNGRADE, "downgrade"), out).await,
+            Command::PinMinIsr { dry_run } => min_isr::pin(&mut client, *dry_run, out).await,
             Command::Describe => {
                 let (client_software_name, client_software_version) = ("kedge-features".to_owned(), "1".to_owned());
-                let request = ApiVersionsRequest { client_software_name, client_software_version };
+                let request =
+                    ApiVersionsRequest { client_software_name, client_software_version, ..Default::default() };
                 let told = client.call(Target::Any, ANY_VERSION, |_| request.clone(), |_| false).await?;
                 Ok(out.write_all(described(&told).as_bytes())?)
             }
@@ -103,32 +120,47 @@ async fn update(
     (upgrade_type, verb): (i8, &str),
     out: &mut impl Write,
 ) -> Result<(), ToolError> {
-    let mut failed_count = 0;
-    for (name, level) in levels.metadata.iter().chain(&levels.feature) {
-        let update =
-            FeatureUpdateKey { feature: name.clone(), max_version_level: *level, upgrade_type, ..Default::default() };
-        let request = UpdateFeaturesRequest {
-            feature_updates: vec![update],
-            validate_only: levels.dry_run,
-            ..Default::default()
-        };
+    let wanted = levels.metadata.iter().chain(&levels.feature);
+    if upgrade_type == UPGRADE && wanted.clone().any(|(name, level)| name == ELR_FEATURE && *level > 0) {
+        min_isr::pin(client, levels.dry_run, out).await?;
+    }
+    let updates = wanted.clone().map(|(name, level)| FeatureUpdateKey {
+        feature: name.clone(),
+        max_version_level: *level,
+        upgrade_type,
+        ..Default::default()
+    });
+    // A request is applied wholly or not at all. But Kedge changes kraft.version only in a request of its own.
+    let (alone, together): (Vec<_>, Vec<_>) = updates.partition(|update| update.feature == KRAFT_VERSION_FEATURE);
+    let (count, mut done_count) = (wanted.count(), 0);
+    for feature_updates in [together, alone].into_iter().filter(|updates| !updates.is_empty()) {
+        let request = UpdateFeaturesRequest { feature_updates, validate_only: levels.dry_run, ..Default::default() };
         let is_stale = |answer: &UpdateFeaturesResponse| is_not_controller(answer.error_code);
-        let answer = client.call(Target::Controller, ANY_VERSION, |_| request.clone(), is_stale).await?;
-        check(answer.error_code, answer.error_message)?;
-        match answer.results.into_iter().find(|result| result.error_code != ErrorCode::NONE.0) {
-            None => writeln!(out, "{name} {} {verb}d to {level}.", if levels.dry_run { "can be" } else { "was" })?,
-            Some(result) => {
-                let (could, why) =
-                    (if levels.dry_run { "Can" } else { "Could" }, result.error_message.unwrap_or_default());
-                writeln!(out, "{could} not {verb} {name} to {level}. {why}")?;
-                failed_count += 1;
+        let answer = client.call(Target::Controller, LAST_VERSION_WITH_RESULTS, |_| request.clone(), is_stale).await?;
+        if answer.error_code != ErrorCode::INVALID_UPDATE_VERSION.0 {
+            check(answer.error_code, answer.error_message.clone())?;
+        }
+        let mut has_failed = false;
+        for FeatureUpdateKey { feature: name, max_version_level: level, .. } in &request.feature_updates {
+            if let Some(why) = refusal_of(&answer, name) {
+                writeln!(out, "{} not {verb} {name} to {level}. {why}", if levels.dry_run { "Can" } else { "Could" })?;
+                has_failed = true;
+            } else {
+                writeln!(out, "{name} {} {verb}d to {level}.", if levels.dry_run { "can be" } else { "was" })?;
+                done_count += 1;
             }
         }
+        if has_failed {
+            return Err(ToolError(format!("{} out of {count} operation(s) failed.", count - done_count)));
+        }
     }
-    let count = levels.metadata.iter().len() + levels.feature.len();
-    if failed_count == 0 {
-        Ok(())
-    } else {
-        Err(ToolError(format!("{failed_count} out of {count} operation(s) failed.")))
-    }
+    Ok(())
+}
+
+/// Apache Kafka 4 reports an error for the whole request, and Kedge and Apache Kafka 3 for each feature.
+fn refusal_of<'a>(answer: &'a UpdateFeaturesResponse, feature: &str) -> Option<&'a str> {
+    let own = answer.results.iter().filter(|it| it.feature == feature).map(|it| (it.error_code, &it.error_message));
+    let (_, why) =
+        own.chain([(answer.error_code, &answer.error_message)]).find(|(code, _)| *code != ErrorCode::NONE.0)?;
+    Some(why.as_deref().unwrap_or_default())
 }

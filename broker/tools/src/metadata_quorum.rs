@@ -313,7 +313,7 @@ mod tests {
         let mut apis = ApiTable::new();
         apis.serve(0..=1, move |_, _: DescribeClusterRequest| async move {
             let (host, port) = (leader_address.ip().to_string(), i32::from(leader_address.port()));
-            let brokers = vec![DescribeClusterBroker { broker_id: 3001, host, port, rack: None }];
+            let brokers = vec![DescribeClusterBroker { broker_id: 3001, host, port, rack: None, ..Default::default() }];
             let cluster_id = "c".to_owned();
             DescribeClusterResponse { cluster_id, controller_id: 3001, brokers, ..Default::default() }.into()
         });

@@ -51,7 +51,7 @@ pub fn fetch(topic: &str, partition: i32, fetch_offset: i64, partition_max_bytes
 pub fn offset_commit(group: &str, topic: &str, partition_index: i32, committed_offset: i64) -> OffsetCommitRequest {
     use offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
     let partition = OffsetCommitRequestPartition { partition_index, committed_offset, ..Default::default() };
-    let topic = OffsetCommitRequestTopic { name: topic.to_owned(), partitions: vec![partition] };
+    let topic = OffsetCommitRequestTopic { name: topic.to_owned(), partitions: vec![partition], ..Default::default() };
     OffsetCommitRequest { group_id: group.to_owned(), topics: vec![topic].into(), ..Default::default() }
 }
 

@@ -14,6 +14,8 @@ use kedge_metadata_state::{
 
 use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, group_configs};
 
+const NEEDS_KAFKA_4: &str = "For the features of Kafka 4, first move every node to Apache Kafka 4 (docs/apache-4.md)";
+
 /// Which way a level may go (Kafka's `FeatureUpdate.UpgradeType`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(i8)]
@@ -53,8 +55,9 @@ pub struct QuorumFeatures {
     pub kraft_version: i16,
 }
 
-/// UpdateFeatures (key 57, versions 0–1): raises `metadata.version` or `group.version`, or lowers it. Between the levels that
-/// Kedge loads nothing is lost on the way down. One result per update, in order.
+/// UpdateFeatures (key 57, versions 0–2): raises `metadata.version` or `group.version`, or lowers it. Between the levels that
+/// Kedge loads nothing is lost on the way down. One result per update, in order. As in Kafka 4, all updates are
+/// applied or none is.
 ///
 /// An upgrade of `kraft.version` is only checked here. It has no metadata record, and the quorum carries it out.
 pub fn update_features(
@@ -63,25 +66,28 @@ pub fn update_features(
     updates: &[FeatureUpdate],
     validate_only: bool,
 ) -> Decision<Vec<ApiResult<()>>> {
-    let results: Vec<ApiResult<()>> = updates
-        .iter()
-        .map(|update| {
-            check_update(context, quorum, update, updates.len()).map_err(|why| {
-                let why = format!("{} cannot be set to {}: {why}", update.feature, update.feature_level);
-                ApiError::new(ErrorCode::INVALID_UPDATE_VERSION, why)
-            })
-        })
-        .collect();
-    let allowed = updates.iter().zip(&results).filter(|(_, result)| result.is_ok() && !validate_only);
+    let check = |update: &FeatureUpdate| {
+        let checked = check_update(context, quorum, update, updates.len());
+        checked.map_err(|why| format!("{:.255} cannot be set to {}: {why}", update.feature, update.feature_level))
+    };
+    let checked: Vec<Result<(), String>> = updates.iter().map(check).collect();
+    if let Some(first) = checked.iter().find_map(|result| result.as_ref().err()) {
+        let refusal = |result: &Result<(), String>| {
+            let why = result.clone().err().unwrap_or_else(|| format!("No feature was changed, because {first}"));
+            Err(ApiError::new(ErrorCode::INVALID_UPDATE_VERSION, why))
+        };
+        return Decision::unchanged(checked.iter().map(refusal).collect());
+    }
+    let allowed = updates.iter().filter(|_| !validate_only);
     // Level 0 is still written, to clear the record that Apache Kafka 3.9 stores for this feature.
-    let allowed = allowed.filter(|(update, _)| update.feature != KRAFT_VERSION_FEATURE || update.feature_level == 0);
-    let records = allowed.filter(|(update, _)| present(context, update) != update.feature_level).map(|(update, _)| {
+    let allowed = allowed.filter(|update| update.feature != KRAFT_VERSION_FEATURE || update.feature_level == 0);
+    let records = allowed.filter(|update| present(context, update) != update.feature_level).map(|update| {
         let FeatureUpdate { feature, feature_level, .. } = update.clone();
         FeatureLevelRecord { name: feature, feature_level }
     });
     let records: Vec<_> = records.collect();
     let units = if records.is_empty() { Vec::new() } else { vec![DecisionUnit::new(Subject::Cluster, records)] };
-    Decision { units, response: results }
+    Decision { units, response: vec![Ok(()); updates.len()] }
 }
 
 fn present(context: &Context<'_>, update: &FeatureUpdate) -> i16 {
@@ -114,8 +120,13 @@ fn check_update(
     {
         return Err(format!("kraft.version {} requires metadata.version 21", quorum.kraft_version));
     }
+    let own_levels = supported_features().remove(&update.feature);
+    // Kafka 4's tool names every feature that it knows in a downgrade.
+    if own_levels.is_none() && new_level == 0 && present(context, update) == 0 {
+        return Ok(());
+    }
     let own_levels =
-        supported_features().remove(&update.feature).ok_or("the controller does not support this feature")?;
+        own_levels.ok_or_else(|| format!("the controller does not support this feature. {NEEDS_KAFKA_4}"))?;
     let upgrade_type = update.upgrade_type.ok_or("the upgrade type is unknown")?;
     let supports = |who: String, range: Option<&(i16, i16)>| {
         let (lowest, highest) = range.copied().unwrap_or((0, 0));
@@ -125,7 +136,8 @@ fn check_update(
         }
     };
     let own_id = context.settings.node_id;
-    supports(format!("controller {own_id}"), Some(&own_levels))?;
+    supports(format!("controller {own_id}"), Some(&own_levels))
+        .map_err(|why| if new_level > own_levels.1 { format!("{why}. {NEEDS_KAFKA_4}") } else { why })?;
     for broker in image.cluster.brokers.values() {
         supports(format!("broker {}", broker.broker_id), broker.features.get(&update.feature))?;
     }

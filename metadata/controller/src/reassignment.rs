@@ -35,11 +35,13 @@ use crate::{
     zookeeper_limits::{self, AssignmentSizes},
 };
 
-/// AlterPartitionReassignments (key 45, version 0).
+/// AlterPartitionReassignments (key 45, versions 0–1).
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterPartitionReassignmentsRequest {
     /// The reassignments, by topic.
     pub topics: Vec<ReassignableTopic>,
+    /// Whether a partition may end with another number of replicas.
+    pub allow_replication_factor_change: bool,
 }
 
 /// A topic's reassignments.
@@ -100,6 +102,9 @@ pub fn alter_partition_reassignments(
         for (partition_id, replicas) in &topic.partitions {
             let result = find(context.image, &topic.name, *partition_id).and_then(|found| {
                 let change = reassign(context, found, replicas.as_deref(), StoppedBrokers::Rejected)?;
+                if let Some(replicas) = replicas.as_ref().filter(|_| !request.allow_replication_factor_change) {
+                    check_replication_factor(found.2, replicas)?;
+                }
                 if let Some(change) = change.as_ref().filter(|_| zookeeper_limits::apply_to(context.image)) {
                     sizes.add(found.1, found.2, change)?;
                 }
@@ -121,6 +126,16 @@ pub fn alter_partition_reassignments(
     let mut units: Vec<DecisionUnit> = requests_left(context.image, is_open).into_iter().collect();
     units.extend(topic_units(changes));
     Decision { units, response }
+}
+
+/// As in Kafka, the replication factor of a moving partition is that of its target.
+fn check_replication_factor(partition: &PartitionImage, replicas: &[BrokerId]) -> ApiResult<()> {
+    let (present, wanted) = (partition.target().len(), replicas.len());
+    if present == wanted {
+        return Ok(());
+    }
+    let why = format!("The replication factor would change from {present} to {wanted}.");
+    Err(ApiError::new(ErrorCode::INVALID_REPLICATION_FACTOR, why))
 }
 
 /// One unit for each topic, so that its znode is written once.

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use kedge_config::host_and_port;
 use kedge_files::names::run::{FINALIZE_BACKUP_PREFIX, QUORUM_REPORT, UPGRADE_BACKUP_PREFIX};
-use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_metadata_state::BrokerId;
 use kedge_migration::canary;
 
 pub use self::line::{CommandLine, Value};
@@ -110,13 +110,14 @@ impl Commands {
 
     /// `levels` has one `NAME=LEVEL` on each line.
     pub fn upgrade_features(&self, levels: &str, is_preview: bool) -> CommandLine {
-        // The tool sends one request for each feature, and the others depend on the new metadata.version.
-        let (first, others): (Vec<&str>, Vec<&str>) =
-            levels.lines().partition(|level| level.starts_with(METADATA_VERSION_FEATURE));
-        let levels = if is_preview { first } else { [first, others].concat() };
         let tool = CommandLine::new("features").and(self.bootstrap_server()).and(self.broker_login());
         let upgrade = tool.words(if is_preview { "upgrade --dry-run" } else { "upgrade" });
-        levels.into_iter().fold(upgrade, |line, level| line.option("feature", &Value::text(level)))
+        levels.lines().fold(upgrade, |line, level| line.option("feature", &Value::text(level)))
+    }
+
+    /// Precedes Apache Kafka's `kafka-features.sh`.
+    pub(crate) fn pin_min_isr(&self) -> CommandLine {
+        CommandLine::new("features").and(self.bootstrap_server()).and(self.broker_login()).words("pin-min-isr")
     }
 
     pub fn delete_canary(&self) -> CommandLine {

@@ -179,6 +179,7 @@ async fn versions(connection: &mut Connection) -> Result<Value, ToolError> {
     let request = ApiVersionsRequest {
         client_software_name: CLIENT_ID.to_owned(),
         client_software_version: env!("CARGO_PKG_VERSION").to_owned(),
+        ..Default::default()
     };
     let served = connection.call(request).await?;
     let range = |name: String, min: i16, max: i16| json!({"name": name, "min": min, "max": max});

@@ -1,6 +1,8 @@
-//! ConsumerGroupDescribe (key 69), version 0, while `group.version` is 1. A classic group is not found: clients then ask DescribeGroups.
+//! ConsumerGroupDescribe (key 69), versions 0–1, while `group.version` is 1. A classic group is not found: clients then ask DescribeGroups.
 //!
 //! A group is refused as a whole to whom may not see one of its topics. It is answered once, however often it is named.
+//!
+//! - v1: the protocol that each member speaks.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -22,6 +24,9 @@ use kedge_protocol::{
 };
 
 use crate::services::Broker;
+
+const CLASSIC_MEMBER: i8 = 0;
+const CONSUMER_MEMBER: i8 = 1;
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -75,6 +80,7 @@ fn to_described(group: &Group, topics: &TopicsImage) -> Option<DescribedGroup> {
             subscribed_topic_regex: Some(metadata.subscribed_topic_regex.unwrap_or_default()),
             assignment: named(&member.holding.assigned),
             target_assignment: named(&member.target),
+            member_type: if member.is_classic() { CLASSIC_MEMBER } else { CONSUMER_MEMBER },
         }
     };
     Some(DescribedGroup {

@@ -1,4 +1,4 @@
-//! DeleteGroups (key 42), versions 0–2: a group without members, and its offsets.
+//! DeleteGroups (key 42), versions 0–3: a group without members, and its offsets.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ pub(crate) async fn handle(
         } else {
             ErrorCode::GROUP_AUTHORIZATION_FAILED
         };
-        response.results.push(DeletableGroupResult { group_id, error_code: code.0 });
+        response.results.push(DeletableGroupResult { group_id, error_code: code.0, error_message: None });
     }
     response.into()
 }

@@ -1,4 +1,6 @@
-//! DescribeCluster (key 60), versions 0–1, on a broker listener: brokers only (EndpointType 1).
+//! DescribeCluster (key 60), versions 0–2, on a broker listener: brokers only (EndpointType 1).
+//!
+//! - v2: also the fenced brokers, if asked for.
 
 use std::sync::Arc;
 
@@ -31,14 +33,15 @@ pub(crate) async fn handle(
         .into();
     }
     let image = broker.image.load().image;
-    let alive = image.cluster.brokers.values().filter(|registered| !registered.fenced);
-    let brokers = alive.filter_map(|registered| {
+    let listed = image.cluster.brokers.values().filter(|it| request.include_fenced_brokers || !it.fenced);
+    let brokers = listed.filter_map(|registered| {
         let endpoint = registered.listener(&context.listener_name)?;
         Some(DescribeClusterBroker {
             broker_id: registered.broker_id,
             host: endpoint.host.clone(),
             port: i32::from(endpoint.port),
             rack: registered.rack.clone(),
+            is_fenced: registered.fenced,
         })
     });
     let mut response = DescribeClusterResponse {

@@ -1,7 +1,7 @@
-//! DescribeGroups (key 15), versions 0–5. An unknown group is described as `Dead`.
+//! DescribeGroups (key 15), versions 0–6. An unknown group is described as `Dead`.
 //!
 //! - Differs from Kafka, where it is `Dead` too: a group of the consumer protocol is described, with its assignor as the protocol.
-//! - v3: authorized operations, if asked for. v4: instance ids.
+//! - v3: authorized operations, if asked for. v4: instance ids. v6: an unknown group also has an error.
 
 use std::sync::Arc;
 
@@ -23,6 +23,8 @@ use kedge_protocol::{
 
 use crate::services::Broker;
 
+const FIRST_NOT_FOUND_VERSION: i16 = 6;
+
 pub(crate) async fn handle(
     broker: Arc<Broker>,
     context: RequestContext,
@@ -34,7 +36,12 @@ pub(crate) async fn handle(
         } else {
             Err(ErrorCode::GROUP_AUTHORIZATION_FAILED)
         };
+        let is_missing = matches!(described, Ok(None));
         let mut group = to_described(group_id, described);
+        if is_missing && context.api_version >= FIRST_NOT_FOUND_VERSION {
+            group.error_code = ErrorCode::GROUP_ID_NOT_FOUND.0;
+            group.error_message = Some(format!("Group {:.255} not found.", group.group_id));
+        }
         if request.include_authorized_operations && group.error_code == ErrorCode::NONE.0 {
             group.authorized_operations = context.authorized_operations(Resource::Group(&group.group_id));
         }

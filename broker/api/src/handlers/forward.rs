@@ -25,14 +25,15 @@ pub(crate) async fn handle<R: Refusable + Sync>(
     context: RequestContext,
     request: R,
 ) -> Answer<R::Response> {
-    match forward(&broker, &context, &request).await {
+    let forwarded = RequestContext { api_version: request.forwarded_version(context.api_version), ..context.clone() };
+    match forward(&broker, &forwarded, &request).await {
         Ok(response) => {
             // What a client was answered it looks for here next.
             if R::KEY != ApiKey::DESCRIBE_QUORUM {
                 let link = broker.link.load().link;
                 let _ = timeout(SHOWN_TIMEOUT, link.catch_up(&broker.image)).await;
             }
-            response.into()
+            R::answered_in_version(context.api_version, response).into()
         }
         Err(error) => {
             warn!(api = R::NAME, %error, "the controller did not answer a forwarded request");

@@ -1,15 +1,18 @@
-//! ListTransactions (key 66), versions 0–1: the transactional ids that this broker coordinates and the client may see.
+//! ListTransactions (key 66), versions 0–2: the transactional ids that this broker coordinates and the client may see.
 //!
-//! - v1: only those whose transaction began longer ago than a duration.
+//! - v1: only those whose transaction began longer ago than a duration. v2: only those that match a regular expression.
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use kedge_coordinator::name_regex::NameRegex;
 use kedge_net::{
+    blocking::may_block,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
 };
-use kedge_protocol::messages::{
-    ListTransactionsRequest, ListTransactionsResponse, list_transactions_response::TransactionState,
+use kedge_protocol::{
+    ErrorCode,
+    messages::{ListTransactionsRequest, ListTransactionsResponse, list_transactions_response::TransactionState},
 };
 
 use crate::services::Broker;
@@ -19,6 +22,11 @@ pub(crate) async fn handle(
     context: RequestContext,
     request: ListTransactionsRequest,
 ) -> Answer<ListTransactionsResponse> {
+    let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
+    let Ok(regex) = pattern.map(|pattern| may_block(|| NameRegex::new(pattern))).transpose() else {
+        return ListTransactionsResponse { error_code: ErrorCode::INVALID_REGULAR_EXPRESSION.0, ..Default::default() }
+            .into();
+    };
     let now_ms = broker.clock.now_ms();
     let states: BTreeSet<&str> = request.state_filters.iter().map(String::as_str).collect();
     let producer_ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
@@ -42,6 +50,9 @@ pub(crate) async fn handle(
         context.would_authorize(Operation::Describe, Resource::TransactionalId(&listed.transactional_id))
     };
     response.transaction_states.retain(may_see);
+    if let Some(mut regex) = regex {
+        may_block(|| response.transaction_states.retain(|listed| regex.matches(&listed.transactional_id)));
+    }
     let unknown = states.into_iter().filter(|state| !kedge_protocol::transaction_states::NAMES.contains(state));
     response.unknown_state_filters = unknown.map(str::to_owned).collect();
     response.into()

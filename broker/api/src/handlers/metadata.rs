@@ -1,7 +1,8 @@
-//! Metadata (key 3), versions 0–12, from the present image.
+//! Metadata (key 3), versions 0–13, from the present image.
 //!
 //! - v0: an empty list means all topics; from v1 null does and an empty list means none.
 //! - v4: AllowAutoTopicCreation. v5: offline replicas. v7: leader epochs. v10: topic ids; v12: by id without a name.
+//!   v13: an error of the whole request, which only proxies send.
 //! - Each topic is answered once. As in Kafka, a request with a topic id is answered by ids alone: Java sends an empty name with each.
 //! - The controller is the broker that clients send admin requests to, −1 while it is not known: they ask again. Under a KRaft quorum
 //!   every broker forwards, so any live one does; this one if it is, because what it has answered it shows.

@@ -73,6 +73,25 @@ use kedge_replica::api::{fetch, list_offsets, offset_for_leader_epoch, scrub};
 
 use crate::services::Broker;
 
+/// The last version in Kafka 3.9, for each API of a ZooKeeper-mode broker that Kedge serves in a later one too.
+///
+/// Clients are offered the later versions only under a quorum. On ZooKeeper, a topic's ID can be provisional, and an old controller would
+/// not understand the forwarded requests.
+const LAST_ZOOKEEPER_VERSIONS: [(ApiKey, i16); 12] = [
+    (ApiKey::FETCH, 17),
+    (ApiKey::LIST_OFFSETS, 9),
+    (ApiKey::METADATA, 12),
+    (ApiKey::OFFSET_COMMIT, 9),
+    (ApiKey::OFFSET_FETCH, 9),
+    (ApiKey::DESCRIBE_GROUPS, 5),
+    (ApiKey::API_VERSIONS, 4),
+    (ApiKey::DESCRIBE_LOG_DIRS, 4),
+    (ApiKey::DELETE_GROUPS, 2),
+    (ApiKey::ALTER_PARTITION_REASSIGNMENTS, 0),
+    (ApiKey::DESCRIBE_CLUSTER, 1),
+    (ApiKey::LIST_TRANSACTIONS, 1),
+];
+
 /// What a broker serves to clients and other brokers, whoever is the authority.
 pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     let mut table = ApiTable::new();
@@ -86,7 +105,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     table.serve_produce(produce::VERSIONS, move |context, request| produce::handle(services.clone(), context, request));
     serve!(FetchRequest, fetch::VERSIONS, of_leaders::fetch);
     serve!(ListOffsetsRequest, list_offsets::VERSIONS, of_leaders::list_offsets);
-    serve!(MetadataRequest, 0..=12, metadata::handle);
+    serve!(MetadataRequest, 0..=13, metadata::handle);
     serve!(OffsetCommitRequest, offset_commit::VERSIONS, offset_commit::handle);
     serve!(OffsetFetchRequest, offset_fetch::VERSIONS, offset_fetch::handle);
     serve!(FindCoordinatorRequest, 0..=6, find_coordinator::handle);
@@ -94,11 +113,11 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(HeartbeatRequest, 0..=4, heartbeat::handle);
     serve!(LeaveGroupRequest, 0..=5, leave_group::handle);
     serve!(SyncGroupRequest, 0..=5, sync_group::handle);
-    serve!(DescribeGroupsRequest, 0..=5, describe_groups::handle);
+    serve!(DescribeGroupsRequest, 0..=6, describe_groups::handle);
     serve!(ListGroupsRequest, 0..=5, list_groups::handle);
     serve!(ConsumerGroupHeartbeatRequest, 0..=1, consumer_group_heartbeat::handle);
-    serve!(ConsumerGroupDescribeRequest, 0..=0, consumer_group_describe::handle);
-    serve!(DeleteGroupsRequest, 0..=2, delete_groups::handle);
+    serve!(ConsumerGroupDescribeRequest, 0..=1, consumer_group_describe::handle);
+    serve!(DeleteGroupsRequest, 0..=3, delete_groups::handle);
     serve!(OffsetDeleteRequest, 0..=0, offset_delete::handle);
     serve!(InitProducerIdRequest, 0..=5, init_producer_id::handle);
     serve!(AddPartitionsToTxnRequest, 0..=5, add_partitions_to_txn::handle);
@@ -107,30 +126,30 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(EndTxnRequest, 0..=4, end_txn::handle);
     serve!(WriteTxnMarkersRequest, 0..=1, write_txn_markers::handle);
     serve!(DescribeTransactionsRequest, 0..=0, describe_transactions::handle);
-    serve!(ListTransactionsRequest, 0..=1, list_transactions::handle);
+    serve!(ListTransactionsRequest, 0..=2, list_transactions::handle);
     serve!(DescribeProducersRequest, 0..=0, describe_producers::handle);
     serve!(DeleteRecordsRequest, 0..=2, delete_records::handle);
     serve!(DescribeTopicPartitionsRequest, 0..=0, describe_topic_partitions::handle);
     serve!(OffsetForLeaderEpochRequest, offset_for_leader_epoch::VERSIONS, of_leaders::offset_for_leader_epoch);
     serve!(DescribeConfigsRequest, 0..=4, describe_configs::handle);
     serve!(ListClientMetricsResourcesRequest, 0..=1, list_config_resources::handle);
-    serve!(DescribeLogDirsRequest, 0..=4, describe_log_dirs::handle);
+    serve!(DescribeLogDirsRequest, 0..=5, describe_log_dirs::handle);
     serve!(AlterReplicaLogDirsRequest, 0..=2, alter_replica_log_dirs::handle);
     serve!(ScrubRequest, scrub::VERSIONS, of_leaders::scrub);
-    serve!(DescribeClusterRequest, 0..=1, describe_cluster::handle);
+    serve!(DescribeClusterRequest, 0..=2, describe_cluster::handle);
     serve!(CreateTopicsRequest, 0..=7, forward::handle);
     serve!(DeleteTopicsRequest, 0..=6, forward::handle);
     serve!(CreatePartitionsRequest, 0..=3, forward::handle);
     serve!(AlterConfigsRequest, 0..=2, alter_configs::handle);
     serve!(IncrementalAlterConfigsRequest, 0..=1, alter_configs::handle_incremental);
     serve!(ElectLeadersRequest, 0..=2, forward::handle);
-    serve!(AlterPartitionReassignmentsRequest, 0..=0, forward::handle);
+    serve!(AlterPartitionReassignmentsRequest, 0..=1, forward::handle);
     serve!(ListPartitionReassignmentsRequest, 0..=0, forward::handle);
     serve!(UnregisterBrokerRequest, 0..=0, forward::handle);
     serve!(DescribeQuorumRequest, 0..=2, forward::handle);
     serve!(AddRaftVoterRequest, 0..=0, forward::handle);
     serve!(RemoveRaftVoterRequest, 0..=0, forward::handle);
-    serve!(UpdateFeaturesRequest, 0..=1, forward::handle);
+    serve!(UpdateFeaturesRequest, 0..=2, forward::handle);
     serve!(DescribeAclsRequest, 0..=3, security::describe_acls);
     serve!(CreateAclsRequest, 0..=3, forward::handle);
     serve!(DeleteAclsRequest, 0..=3, forward::handle);
@@ -142,6 +161,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(RenewDelegationTokenRequest, 0..=2, forward::handle);
     serve!(ExpireDelegationTokenRequest, 0..=2, forward::handle);
     serve!(DescribeDelegationTokenRequest, 0..=3, security::describe_tokens);
+    table.identify_as(&broker.cluster_id, broker.broker_id);
     table.report_features(features::of_broker(broker.image.clone()));
     // Kafka's ZooKeeper-mode brokers do not have the first six. There, the ephemeral is the registration: to take it away from a
     // live broker would leave it leading in an old epoch. The last: nothing may ever be finalized in `/feature`.
@@ -156,7 +176,8 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
         ApiKey::LIST_CLIENT_METRICS_RESOURCES,
         ApiKey::UPDATE_FEATURES,
     ];
-    table.serve_only_while(is_kraft, on_quorum);
+    table.serve_only_while(is_kraft.clone(), on_quorum);
+    table.list_later_versions_only_while(is_kraft, &LAST_ZOOKEEPER_VERSIONS);
     // Only then does every broker that may become a group's coordinator know its records.
     let image = broker.image.clone();
     let is_let_in = move || image.load().image.features.has_group_version();

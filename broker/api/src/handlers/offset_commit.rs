@@ -1,8 +1,8 @@
-//! OffsetCommit (key 8), versions 0–9.
+//! OffsetCommit (key 8), versions 0–10.
 //!
 //! - v0 keeps offsets in ZooKeeper: [`super::offsets_in_zookeeper`].
 //! - v1: a timestamp for each partition. v2–4: one retention time, honoured for each commit. v6: leader epochs.
-//! - v9: the generation may be a member's epoch in the consumer protocol.
+//! - v9: the generation may be a member's epoch in the consumer protocol. v10: topic IDs instead of names.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -24,10 +24,11 @@ use kedge_protocol::{
 use super::offsets_in_zookeeper;
 use crate::services::Broker;
 
-pub(super) const VERSIONS: RangeInclusive<i16> = 0..=9;
+pub(super) const VERSIONS: RangeInclusive<i16> = 0..=10;
 
 /// From this version on, the generation can be a member epoch.
 const FIRST_EPOCH_VERSION: i16 = 9;
+const FIRST_TOPIC_ID_VERSION: i16 = 10;
 /// "The broker's own" in RetentionTimeMs and CommitTimestamp.
 const DEFAULT_TIME: i64 = -1;
 
@@ -57,27 +58,34 @@ pub(crate) async fn handle(
     // Where the answer to each offset of the commit belongs: topic and partition within the response.
     let mut places = Vec::new();
     for topic in request.topics {
-        let known = image.topics.get(&topic.name);
+        let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
+        let known = if is_by_id { image.topics.by_id.get(&topic.topic_id) } else { image.topics.get(&topic.name) };
+        let name = if is_by_id { known.map(|known| &known.name) } else { Some(&topic.name) };
         let topic_id = known.and_then(|known| id_to_store(&image, known.topic_id));
-        let is_topic_allowed = is_group_allowed && context.authorize(Operation::Read, Resource::Topic(&topic.name));
+        let admitted = match name {
+            _ if !is_group_allowed => Err(ErrorCode::GROUP_AUTHORIZATION_FAILED),
+            None => Err(ErrorCode::UNKNOWN_TOPIC_ID),
+            Some(name) if context.authorize(Operation::Read, Resource::Topic(name)) => {
+                known.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+            }
+            Some(_) => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+        };
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
             let index = partition.partition_index;
-            let code = if !is_group_allowed {
-                ErrorCode::GROUP_AUTHORIZATION_FAILED
-            } else if !is_topic_allowed {
-                ErrorCode::TOPIC_AUTHORIZATION_FAILED
-            } else if known.is_none_or(|known| !known.partitions.contains_key(&index)) {
-                ErrorCode::UNKNOWN_TOPIC_OR_PARTITION
-            } else {
-                places.push((response.topics.len(), partitions.len()));
-                let offset = to_committed(topic_id, partition, request.retention_time_ms, now_ms);
-                commit.offsets.push(((topic.name.clone(), index), offset));
-                ErrorCode::NONE
+            let code = match admitted {
+                Ok(known) if known.partitions.contains_key(&index) => {
+                    places.push((response.topics.len(), partitions.len()));
+                    let offset = to_committed(topic_id, partition, request.retention_time_ms, now_ms);
+                    commit.offsets.push(((known.name.clone(), index), offset));
+                    ErrorCode::NONE
+                }
+                Ok(_) => ErrorCode::UNKNOWN_TOPIC_OR_PARTITION,
+                Err(code) => code,
             };
             partitions.push(OffsetCommitResponsePartition { partition_index: index, error_code: code.0 });
         }
-        response.topics.push(OffsetCommitResponseTopic { name: topic.name, partitions });
+        response.topics.push(OffsetCommitResponseTopic { name: topic.name, topic_id: topic.topic_id, partitions });
     }
     let codes = broker.groups.commit(commit).await;
     for ((topic, partition), code) in places.into_iter().zip(codes) {

@@ -1,13 +1,14 @@
-//! OffsetFetch (key 9), versions 0–9.
+//! OffsetFetch (key 9), versions 0–10.
 //!
 //! - v0 reads offsets from ZooKeeper: [`super::offsets_in_zookeeper`].
 //! - v2: null topics mean all, and a top-level error; v1 has the error in each partition. v8: several groups at once.
 //! - v7: RequireStable. While a commit has no outcome, what was committed before would have records processed twice: 88.
 //! - v9: member id and epoch count in a group of the consumer protocol; a classic group ignores them, as in Kafka.
+//! - v10: topic IDs instead of names.
 //!
 //! In every version, an offset of a deleted topic counts as none. Kafka checks that only in v10, with the topic ID that the client sends.
 
-use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc};
+use std::{ops::RangeInclusive, sync::Arc};
 
 use kedge_coordinator::groups::{
     group::{Group, TopicPartition},
@@ -19,9 +20,10 @@ use kedge_net::{
     dispatch::Answer,
 };
 use kedge_protocol::{
-    ErrorCode,
+    ErrorCode, Uuid,
     messages::{
         OffsetFetchRequest, OffsetFetchResponse,
+        offset_fetch_request::{OffsetFetchRequestTopic, OffsetFetchRequestTopics},
         offset_fetch_response::{
             OffsetFetchResponseGroup, OffsetFetchResponsePartition, OffsetFetchResponsePartitions,
             OffsetFetchResponseTopic, OffsetFetchResponseTopics,
@@ -32,10 +34,11 @@ use kedge_protocol::{
 use super::offsets_in_zookeeper;
 use crate::services::Broker;
 
-pub(super) const VERSIONS: RangeInclusive<i16> = 0..=9;
+pub(super) const VERSIONS: RangeInclusive<i16> = 0..=10;
+const FIRST_TOPIC_ID_VERSION: i16 = 10;
 
-/// Topics with their partitions; none for all that have an offset.
-type RequestedTopics = Option<Vec<(String, Vec<i32>)>>;
+/// Topics with their partitions; none for all that have an offset. The name is empty if the request has an ID instead.
+type RequestedTopics = Option<Vec<OffsetFetchRequestTopics>>;
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -47,9 +50,7 @@ pub(crate) async fn handle(
     }
     if context.api_version >= 8 {
         let groups = request.groups.into_iter().map(|group| {
-            let asked = group.topics.map(|topics| {
-                topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect::<Vec<_>>()
-            });
+            let asked: RequestedTopics = group.topics.map(|topics| topics.into_iter().collect());
             let member = group.member_id.as_deref().filter(|_| group.member_epoch >= 0).zip(Some(group.member_epoch));
             let fetched = fetch(&broker, &context, &group.group_id, member, &asked, request.require_stable);
             let error_code = fetched.as_ref().err().copied().unwrap_or(ErrorCode::NONE).0;
@@ -57,12 +58,18 @@ pub(crate) async fn handle(
         });
         return OffsetFetchResponse { groups: groups.collect(), ..Default::default() }.into();
     }
-    let asked: RequestedTopics =
-        request.topics.map(|topics| topics.into_iter().map(|topic| (topic.name, topic.partition_indexes)).collect());
+    let asked: RequestedTopics = request.topics.map(|topics| {
+        let by_name = topics.into_iter().map(|OffsetFetchRequestTopic { name, partition_indexes }| {
+            OffsetFetchRequestTopics { name, partition_indexes, ..Default::default() }
+        });
+        by_name.collect()
+    });
     let (error, topics) = match fetch(&broker, &context, &request.group_id, None, &asked, request.require_stable) {
         Ok(topics) => (ErrorCode::NONE, topics),
         // v1 has no other place for the error.
-        Err(error) if context.api_version < 2 => (ErrorCode::NONE, refused(asked.unwrap_or_default(), error)),
+        Err(error) if context.api_version < 2 => {
+            (ErrorCode::NONE, asked.iter().flatten().map(|topic| refused(topic, error)).collect())
+        }
         Err(error) => (error, Vec::new()),
     };
     let topics = topics.into_iter().map(single_group_topic).collect();
@@ -84,8 +91,16 @@ fn fetch(
     if require_stable && broker.replicas.has_just_resumed() {
         return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
     }
-    let is_refused = |topic: &&str| !context.authorize(Operation::Describe, Resource::Topic(topic));
-    let refused: BTreeSet<&str> = asked.iter().flatten().map(|(topic, _)| topic.as_str()).filter(is_refused).collect();
+    let image = broker.image.load().image;
+    let admit = |topic: &'_ OffsetFetchRequestTopics| {
+        let name = match context.api_version >= FIRST_TOPIC_ID_VERSION {
+            true => &image.topics.by_id.get(&topic.topic_id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?.name,
+            false => &topic.name,
+        };
+        let is_allowed = context.authorize(Operation::Describe, Resource::Topic(name));
+        if is_allowed { Ok(name.clone()) } else { Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED) }
+    };
+    let names: Vec<Result<String, ErrorCode>> = asked.iter().flatten().map(admit).collect();
     broker.groups.read_group(group_id, |group| {
         if let Some((consumer, (member_id, epoch))) = group.and_then(|group| group.consumer.as_ref()).zip(member) {
             consumer.check_epoch(member_id, epoch)?;
@@ -93,8 +108,12 @@ fn fetch(
         // Loaded under the group's lock, so that it is not older than any of its offsets.
         let offsets = Offsets { group, image: &broker.image.load().image, require_stable };
         let found = match asked {
-            Some(asked) => offsets.some(asked, |topic| !refused.contains(topic)),
-            None => offsets.all(|topic| context.would_authorize(Operation::Describe, Resource::Topic(topic))),
+            Some(asked) => offsets.some(asked, names),
+            None => offsets.all(|topic| {
+                // An offset can outlive its topic, for which this version has no name.
+                (context.api_version < FIRST_TOPIC_ID_VERSION || offsets.image.topics.get(topic).is_some())
+                    && context.would_authorize(Operation::Describe, Resource::Topic(topic))
+            }),
         };
         found.map_err(|Doubtful| {
             broker.groups.look_for_doubts();
@@ -115,23 +134,28 @@ struct Offsets<'a> {
 }
 
 impl Offsets<'_> {
+    /// `names` has the name of each topic, or why it is refused.
     fn some(
         &self,
-        asked: &[(String, Vec<i32>)],
-        is_allowed: impl Fn(&str) -> bool,
+        asked: &[OffsetFetchRequestTopics],
+        names: Vec<Result<String, ErrorCode>>,
     ) -> Result<Vec<OffsetFetchResponseTopics>, Doubtful> {
-        let topic = |(name, partitions): &(String, Vec<i32>)| {
-            let is_allowed = is_allowed(name);
-            let partition = |&index: &i32| {
-                if !is_allowed {
-                    return Ok(no_offset(index, ErrorCode::TOPIC_AUTHORIZATION_FAILED));
+        let topic = |(topic, name): (&OffsetFetchRequestTopics, Result<String, ErrorCode>)| {
+            let name = match name {
+                // The topic may have been created again since its name was looked up.
+                Ok(_) if topic.topic_id != Uuid::ZERO && !self.image.topics.by_id.contains_key(&topic.topic_id) => {
+                    return Ok(refused(topic, ErrorCode::UNKNOWN_TOPIC_ID));
                 }
+                Ok(name) => name,
+                Err(error) => return Ok(refused(topic, error)),
+            };
+            let partition = |&index: &i32| {
                 Ok(self.of(&(name.clone(), index))?.unwrap_or_else(|| no_offset(index, ErrorCode::NONE)))
             };
-            let partitions = partitions.iter().map(partition).collect::<Result<_, Doubtful>>()?;
-            Ok(OffsetFetchResponseTopics { name: name.clone(), partitions })
+            let partitions = topic.partition_indexes.iter().map(partition).collect::<Result<_, Doubtful>>()?;
+            Ok(OffsetFetchResponseTopics { name, topic_id: topic.topic_id, partitions })
         };
-        asked.iter().map(topic).collect()
+        asked.iter().zip(names).map(topic).collect()
     }
 
     /// Topics the client may not see are left out, not refused: it did not name them.
@@ -142,7 +166,8 @@ impl Offsets<'_> {
                 if !is_allowed(name) {
                     continue;
                 }
-                topics.push(OffsetFetchResponseTopics { name: name.clone(), partitions: Vec::new() });
+                let topic_id = self.image.topics.get(name).map_or(Uuid::ZERO, |topic| topic.topic_id);
+                topics.push(OffsetFetchResponseTopics { name: name.clone(), topic_id, partitions: Vec::new() });
             }
             let topic = topics.last_mut().expect("one has just been made sure of");
             topic.partitions.extend(self.of(partition)?);
@@ -180,12 +205,9 @@ fn no_offset(partition_index: i32, error: ErrorCode) -> OffsetFetchResponseParti
     }
 }
 
-fn refused(asked: Vec<(String, Vec<i32>)>, error: ErrorCode) -> Vec<OffsetFetchResponseTopics> {
-    let topic = |(name, partitions): (String, Vec<i32>)| OffsetFetchResponseTopics {
-        name,
-        partitions: partitions.into_iter().map(|partition_index| no_offset(partition_index, error)).collect(),
-    };
-    asked.into_iter().map(topic).collect()
+fn refused(topic: &OffsetFetchRequestTopics, error: ErrorCode) -> OffsetFetchResponseTopics {
+    let partitions = topic.partition_indexes.iter().map(|index| no_offset(*index, error)).collect();
+    OffsetFetchResponseTopics { name: topic.name.clone(), topic_id: topic.topic_id, partitions }
 }
 
 /// Before v8 the same fields have another home.
@@ -243,13 +265,16 @@ mod tests {
 
     #[test]
     fn every_asked_partition_is_answered() {
-        let asked = [("a".to_owned(), vec![1, 7]), ("hidden".to_owned(), vec![0])];
+        let asked = [("a", vec![1, 7]), ("hidden", vec![0])].map(|(name, partition_indexes)| {
+            OffsetFetchRequestTopics { name: name.to_owned(), partition_indexes, ..Default::default() }
+        });
+        let names = vec![Ok("a".to_owned()), Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED)];
         let offsets = Offsets { group: Some(&group()), image: &Image::empty(Dialect::ZOOKEEPER), require_stable: true };
-        let some = offsets.some(&asked, |topic| topic != "hidden").unwrap();
+        let some = offsets.some(&asked, names.clone()).unwrap();
         let expected = [("a".to_owned(), vec![(1, 11, 0), (7, -1, 0)]), ("hidden".to_owned(), vec![(0, -1, 29)])];
         assert_eq!(shown(some), expected);
         assert_eq!(
-            shown(Offsets { group: None, ..offsets }.some(&asked[..1], |_| true).unwrap())[0].1,
+            shown(Offsets { group: None, ..offsets }.some(&asked, names).unwrap())[0].1,
             [(1, -1, 0), (7, -1, 0)]
         );
     }

@@ -70,7 +70,7 @@ pub(super) async fn commit(
                 error_code: error.0,
             });
         }
-        response.topics.push(OffsetCommitResponseTopic { name: topic.name, partitions });
+        response.topics.push(OffsetCommitResponseTopic { name: topic.name, partitions, ..Default::default() });
     }
     response
 }

@@ -26,7 +26,7 @@ use tokio::time::sleep;
 
 use super::{
     super::{
-        admin::{ANY_VERSION, AdminClient, Target},
+        admin::{ANY_VERSION, AdminClient, OFFSET_COMMIT_BY_NAME, Target},
         peer::REQUEST_DEADLINE,
     },
     assignor::{self, Assignment},
@@ -233,7 +233,7 @@ impl Membership {
                 ..Default::default()
             });
         }
-        let topic = |(name, partitions)| OffsetCommitRequestTopic { name, partitions };
+        let topic = |(name, partitions)| OffsetCommitRequestTopic { name, partitions, ..Default::default() };
         let request = OffsetCommitRequest {
             group_id: self.settings.name.clone(),
             generation_id_or_member_epoch: self.generation,
@@ -241,8 +241,9 @@ impl Membership {
             topics: topics.into_iter().map(topic).collect(),
             ..Default::default()
         };
-        let asked =
-            client.once(Target::CoordinatorOf(&self.settings.name), ANY_VERSION, |_| request, REQUEST_DEADLINE).await;
+        let asked = client
+            .once(Target::CoordinatorOf(&self.settings.name), OFFSET_COMMIT_BY_NAME, |_| request, REQUEST_DEADLINE)
+            .await;
         let Some(answer) = self.answered(asked) else { return };
         let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);
         if let Some(refused) = partitions.map(|partition| ErrorCode(partition.error_code)).find(|code| !code.is_none())

@@ -27,6 +27,16 @@ pub trait Refusable: Request {
     fn refused_in_version(&self, _api_version: i16, error: ErrorCode, message: &str) -> Self::Response {
         self.refused(error, message)
     }
+
+    /// The version in which a broker forwards it. That is an older one if it means the same, because the controller may lack the client's.
+    fn forwarded_version(&self, api_version: i16) -> i16 {
+        api_version
+    }
+
+    /// Converts a response of that older version to the client's.
+    fn answered_in_version(_api_version: i16, response: Self::Response) -> Self::Response {
+        response
+    }
 }
 
 impl Refusable for CreateTopicsRequest {
@@ -127,8 +137,13 @@ impl Refusable for AlterPartitionReassignmentsRequest {
             error_code: error.0,
             error_message: Some(message.to_owned()),
             responses: responses.collect(),
+            allow_replication_factor_change: self.allow_replication_factor_change,
             ..Default::default()
         }
+    }
+
+    fn forwarded_version(&self, api_version: i16) -> i16 {
+        if self.allow_replication_factor_change { 0 } else { api_version }
     }
 }
 
@@ -154,5 +169,18 @@ impl Refusable for DescribeQuorumRequest {
 impl Refusable for UpdateFeaturesRequest {
     fn refused(&self, error: ErrorCode, message: &str) -> UpdateFeaturesResponse {
         UpdateFeaturesResponse { error_code: error.0, error_message: Some(message.to_owned()), ..Default::default() }
+    }
+
+    fn forwarded_version(&self, api_version: i16) -> i16 {
+        api_version.min(1)
+    }
+
+    /// Version 2 has no result for each feature.
+    fn answered_in_version(api_version: i16, mut response: UpdateFeaturesResponse) -> UpdateFeaturesResponse {
+        let failed = response.results.iter().find(|result| result.error_code != ErrorCode::NONE.0);
+        if let Some(failed) = failed.filter(|_| api_version >= 2 && response.error_code == ErrorCode::NONE.0) {
+            (response.error_code, response.error_message) = (failed.error_code, failed.error_message.clone());
+        }
+        response
     }
 }

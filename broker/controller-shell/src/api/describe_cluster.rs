@@ -1,4 +1,4 @@
-//! DescribeCluster (key 60), versions 0–1, on a controller listener: controllers only (EndpointType 2, KIP-919).
+//! DescribeCluster (key 60), versions 0–2, on a controller listener: controllers only (EndpointType 2, KIP-919).
 //!
 //! As in Kafka it needs more here than on a broker: ALTER on the cluster.
 
@@ -46,7 +46,7 @@ pub(crate) async fn handle(
     let leader_id = quorum.describe().leader.leader_id;
     let voters = quorum.voters().into_iter().filter_map(|broker_id| {
         let (_, host, port) = quorum.endpoint(broker_id)?;
-        Some(DescribeClusterBroker { broker_id, host, port: i32::from(port), rack: None })
+        Some(DescribeClusterBroker { broker_id, host, port: i32::from(port), rack: None, is_fenced: false })
     });
     let mut response = DescribeClusterResponse {
         endpoint_type: ENDPOINT_TYPE_CONTROLLERS,

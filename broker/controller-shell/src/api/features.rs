@@ -65,5 +65,6 @@ pub(crate) async fn update_features(
         let (error_code, error_message) = outcome(&result);
         UpdatableFeatureResult { feature: asked.feature.clone(), error_code, error_message }
     });
-    UpdateFeaturesResponse { results: results.collect(), ..Default::default() }.into()
+    let response = UpdateFeaturesResponse { results: results.collect(), ..Default::default() };
+    UpdateFeaturesRequest::answered_in_version(context.api_version, response).into()
 }

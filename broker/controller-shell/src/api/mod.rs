@@ -78,7 +78,7 @@ fn serve_forwardable(table: &mut ApiTable, controller: &ControllerHandle) {
     serve(table, controller, 0..=6, topics::delete_topics);
     serve(table, controller, 0..=3, topics::create_partitions);
     serve(table, controller, 0..=2, partitions::elect_leaders);
-    serve(table, controller, 0..=0, reassignments::alter_partition_reassignments);
+    serve(table, controller, 0..=1, reassignments::alter_partition_reassignments);
     serve(table, controller, 0..=0, reassignments::list_partition_reassignments);
     serve(table, controller, 0..=2, configs::alter_configs);
     serve(table, controller, 0..=1, configs::incremental_alter_configs);
@@ -109,7 +109,7 @@ fn serve_forwardable_on_quorum(table: &mut ApiTable, controller: &ControllerHand
     serve_security(table, controller);
     serve(table, controller, 0..=0, brokers::unregister_broker);
     let (node, log) = (controller.clone(), quorum.clone());
-    table.serve(0..=1, move |context, request: UpdateFeaturesRequest| {
+    table.serve(0..=2, move |context, request: UpdateFeaturesRequest| {
         features::update_features(node.clone(), log.clone(), context, request)
     });
     serve_quorum(table, quorum, 0..=2, quorum::describe_quorum);
@@ -175,8 +175,8 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     let mut forwardable = ApiTable::new();
     serve_forwardable_on_quorum(&mut forwardable, controller, quorum);
     serve_envelope(&mut table, controller, forwardable);
-    serve_quorum(&mut table, quorum, 0..=1, describe_cluster::handle);
-    serve_quorum(&mut table, quorum, 13..=17, quorum::fetch);
+    serve_quorum(&mut table, quorum, 0..=2, describe_cluster::handle);
+    serve_quorum(&mut table, quorum, 13..=18, quorum::fetch);
     serve_quorum(&mut table, quorum, 0..=1, quorum::fetch_snapshot);
     serve_quorum(&mut table, quorum, 0..=2, voters::vote);
     serve_quorum(&mut table, quorum, 0..=1, voters::begin_quorum_epoch);

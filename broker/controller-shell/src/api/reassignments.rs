@@ -30,7 +30,9 @@ pub(crate) async fn alter_partition_reassignments(
         name: topic.name.clone(),
         partitions: topic.partitions.iter().map(|it| (it.partition_index, it.replicas.clone())).collect(),
     });
-    let asked = reassignment::AlterPartitionReassignmentsRequest { topics: topics.collect() };
+    let allow_replication_factor_change = request.allow_replication_factor_change;
+    let asked =
+        reassignment::AlterPartitionReassignmentsRequest { topics: topics.collect(), allow_replication_factor_change };
     let decided = controller.change(move |context| reassignment::alter_partition_reassignments(context, &asked)).await;
     let results = match decided {
         Ok(results) => results,
@@ -46,8 +48,13 @@ pub(crate) async fn alter_partition_reassignments(
             partitions: partitions.iter().map(partition).collect(),
         }
     });
-    AlterPartitionReassignmentsResponse { error_message: None, responses: responses.collect(), ..Default::default() }
-        .into()
+    AlterPartitionReassignmentsResponse {
+        error_message: None,
+        responses: responses.collect(),
+        allow_replication_factor_change,
+        ..Default::default()
+    }
+    .into()
 }
 
 pub(crate) async fn list_partition_reassignments(

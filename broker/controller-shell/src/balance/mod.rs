@@ -302,7 +302,10 @@ impl ControllerTerm {
             let name = image.topics.by_id.get(&at.topic_id)?.name.clone();
             Some(ReassignableTopic { name, partitions: vec![(at.partition_id, replicas)] })
         };
-        let request = AlterPartitionReassignmentsRequest { topics: changes.into_iter().filter_map(topic).collect() };
+        let request = AlterPartitionReassignmentsRequest {
+            topics: changes.into_iter().filter_map(topic).collect(),
+            allow_replication_factor_change: true,
+        };
         if request.topics.is_empty() {
             return Vec::new();
         }

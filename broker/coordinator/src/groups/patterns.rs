@@ -12,8 +12,9 @@ use tokio::time::Instant;
 
 use super::{
     GroupCoordinator,
-    consumer::{MatchedPatterns, Matches, Refusal, pattern_in, topic_regex::TopicRegex},
+    consumer::{MatchedPatterns, Matches, Refusal, pattern_in},
 };
+use crate::name_regex::NameRegex;
 
 /// How long one pattern is matched before the next one gets its turn.
 const TIME_SLICE: Duration = Duration::from_millis(5);
@@ -28,7 +29,7 @@ impl GroupCoordinator {
         may_see: &(dyn Fn(&str) -> bool + Sync),
     ) -> Result<MatchedPatterns, Refusal> {
         if let Some(pattern) = pattern_in(request) {
-            let compiled = self.in_turn(|| TopicRegex::new(pattern)).await;
+            let compiled = self.in_turn(|| NameRegex::new(pattern)).await;
             compiled.map_err(|why| Refusal(ErrorCode::INVALID_REGULAR_EXPRESSION, Some(why)))?;
         }
         let due = self.shard(&request.group_id).and_then(|shard| {
@@ -52,7 +53,7 @@ impl GroupCoordinator {
     ) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
         // Only a pattern that another implementation has stored fails here. Its member gets the error when it sends the pattern again.
-        let Ok(mut regex) = self.in_turn(|| TopicRegex::new(pattern)).await else { return names };
+        let Ok(mut regex) = self.in_turn(|| NameRegex::new(pattern)).await else { return names };
         let mut remaining: Vec<&String> = topics.by_name.keys().collect();
         while !remaining.is_empty() {
             let slice = || {

@@ -439,7 +439,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(5, 8, 31, 1 + size_of::<messages::fetch_request::FetchPartition>()),
             least(9, 11, 35, 1 + size_of::<messages::fetch_request::FetchPartition>()),
             least(12, 12, 37, 1 + size_of::<messages::fetch_request::FetchPartition>()),
-            least(13, 17, 51, size_of::<messages::fetch_request::FetchPartition>()),
+            least(13, 18, 51, size_of::<messages::fetch_request::FetchPartition>()),
         ],
     },
     ArrayEntry {
@@ -447,14 +447,14 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "FetchRequest.ForgottenTopicsData",
         lazy: true,
         element_bytes: size_of::<messages::fetch_request::ForgottenTopic>(),
-        least: &[least(7, 11, 11, 5), least(12, 12, 8, 5), least(13, 17, 22, 4)],
+        least: &[least(7, 11, 11, 5), least(12, 12, 8, 5), least(13, 18, 22, 4)],
     },
     ArrayEntry {
         message: "FetchRequest",
         field: "FetchTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::fetch_request::FetchPartition>(),
-        least: &[least(0, 4, 16, 0), least(5, 8, 24, 0), least(9, 11, 28, 0), least(12, 17, 33, 0)],
+        least: &[least(0, 4, 16, 0), least(5, 8, 24, 0), least(9, 11, 28, 0), least(12, 18, 33, 0)],
     },
     ArrayEntry {
         message: "FetchResponse",
@@ -467,7 +467,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(5, 10, 45, 1 + size_of::<messages::fetch_response::PartitionData>()),
             least(11, 11, 49, 1 + size_of::<messages::fetch_response::PartitionData>()),
             least(12, 12, 41, 1 + size_of::<messages::fetch_response::PartitionData>()),
-            least(13, 17, 55, size_of::<messages::fetch_response::PartitionData>()),
+            least(13, 18, 55, size_of::<messages::fetch_response::PartitionData>()),
         ],
     },
     ArrayEntry {
@@ -475,7 +475,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "FetchResponse.NodeEndpoints",
         lazy: false,
         element_bytes: size_of::<messages::fetch_response::NodeEndpoint>(),
-        least: &[least(16, 17, 12, 1)],
+        least: &[least(16, 18, 12, 1)],
     },
     ArrayEntry {
         message: "FetchResponse",
@@ -487,7 +487,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(4, 4, 30, 0),
             least(5, 10, 38, 0),
             least(11, 11, 42, 0),
-            least(12, 17, 37, 0),
+            least(12, 18, 37, 0),
         ],
     },
     ArrayEntry {
@@ -495,7 +495,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "PartitionData.AbortedTransactions",
         lazy: false,
         element_bytes: size_of::<messages::fetch_response::AbortedTransaction>(),
-        least: &[least(4, 11, 16, 0), least(12, 17, 17, 0)],
+        least: &[least(4, 11, 16, 0), least(12, 18, 17, 0)],
     },
     ArrayEntry {
         message: "ListOffsetsRequest",
@@ -506,7 +506,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(0, 0, 23, 1 + size_of::<messages::list_offsets_request::ListOffsetsPartition>()),
             least(1, 3, 19, 1 + size_of::<messages::list_offsets_request::ListOffsetsPartition>()),
             least(4, 5, 23, 1 + size_of::<messages::list_offsets_request::ListOffsetsPartition>()),
-            least(6, 9, 21, 1 + size_of::<messages::list_offsets_request::ListOffsetsPartition>()),
+            least(6, 11, 21, 1 + size_of::<messages::list_offsets_request::ListOffsetsPartition>()),
         ],
     },
     ArrayEntry {
@@ -514,7 +514,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ListOffsetsTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::list_offsets_request::ListOffsetsPartition>(),
-        least: &[least(0, 0, 16, 0), least(1, 3, 12, 0), least(4, 5, 16, 0), least(6, 9, 17, 0)],
+        least: &[least(0, 0, 16, 0), least(1, 3, 12, 0), least(4, 5, 16, 0), least(6, 11, 17, 0)],
     },
     ArrayEntry {
         message: "ListOffsetsResponse",
@@ -525,7 +525,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(0, 0, 25, 9 + size_of::<messages::list_offsets_response::ListOffsetsPartitionResponse>()),
             least(1, 3, 29, 1 + size_of::<messages::list_offsets_response::ListOffsetsPartitionResponse>()),
             least(4, 5, 33, 1 + size_of::<messages::list_offsets_response::ListOffsetsPartitionResponse>()),
-            least(6, 9, 31, 1 + size_of::<messages::list_offsets_response::ListOffsetsPartitionResponse>()),
+            least(6, 11, 31, 1 + size_of::<messages::list_offsets_response::ListOffsetsPartitionResponse>()),
         ],
     },
     ArrayEntry {
@@ -533,21 +533,21 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ListOffsetsTopicResponse.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::list_offsets_response::ListOffsetsPartitionResponse>(),
-        least: &[least(0, 0, 18, 8), least(1, 3, 22, 0), least(4, 5, 26, 0), least(6, 9, 27, 0)],
+        least: &[least(0, 0, 18, 8), least(1, 3, 22, 0), least(4, 5, 26, 0), least(6, 11, 27, 0)],
     },
     ArrayEntry {
         message: "MetadataRequest",
         field: "MetadataRequest.Topics",
         lazy: true,
         element_bytes: size_of::<messages::metadata_request::MetadataRequestTopic>(),
-        least: &[least(0, 9, 3, 1), least(10, 12, 18, 0)],
+        least: &[least(0, 9, 3, 1), least(10, 13, 18, 0)],
     },
     ArrayEntry {
         message: "MetadataResponse",
         field: "MetadataResponse.Brokers",
         lazy: false,
         element_bytes: size_of::<messages::metadata_response::MetadataResponseBroker>(),
-        least: &[least(0, 0, 11, 1), least(1, 8, 13, 1), least(9, 12, 12, 1)],
+        least: &[least(0, 0, 11, 1), least(1, 8, 13, 1), least(9, 13, 12, 1)],
     },
     ArrayEntry {
         message: "MetadataResponse",
@@ -562,7 +562,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(8, 8, 48, 9 + size_of::<messages::metadata_response::MetadataResponsePartition>()),
             least(9, 9, 37, 9 + size_of::<messages::metadata_response::MetadataResponsePartition>()),
             least(10, 11, 53, 9 + size_of::<messages::metadata_response::MetadataResponsePartition>()),
-            least(12, 12, 52, 8 + size_of::<messages::metadata_response::MetadataResponsePartition>()),
+            least(12, 13, 52, 8 + size_of::<messages::metadata_response::MetadataResponsePartition>()),
         ],
     },
     ArrayEntry {
@@ -570,7 +570,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "MetadataResponseTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::metadata_response::MetadataResponsePartition>(),
-        least: &[least(0, 4, 26, 8), least(5, 6, 30, 8), least(7, 8, 34, 8), least(9, 12, 26, 8)],
+        least: &[least(0, 4, 26, 8), least(5, 6, 30, 8), least(7, 8, 34, 8), least(9, 13, 26, 8)],
     },
     ArrayEntry {
         message: "LeaderAndIsrRequest",
@@ -715,6 +715,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(2, 5, 21, 1 + size_of::<messages::offset_commit_request::OffsetCommitRequestPartition>()),
             least(6, 7, 25, 1 + size_of::<messages::offset_commit_request::OffsetCommitRequestPartition>()),
             least(8, 9, 22, 1 + size_of::<messages::offset_commit_request::OffsetCommitRequestPartition>()),
+            least(10, 10, 36, size_of::<messages::offset_commit_request::OffsetCommitRequestPartition>()),
         ],
     },
     ArrayEntry {
@@ -722,7 +723,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "OffsetCommitRequestTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::offset_commit_request::OffsetCommitRequestPartition>(),
-        least: &[least(0, 0, 14, 0), least(1, 1, 22, 0), least(2, 5, 14, 0), least(6, 9, 18, 0)],
+        least: &[least(0, 0, 14, 0), least(1, 1, 22, 0), least(2, 5, 14, 0), least(6, 10, 18, 0)],
     },
     ArrayEntry {
         message: "OffsetCommitResponse",
@@ -732,6 +733,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         least: &[
             least(0, 7, 13, 1 + size_of::<messages::offset_commit_response::OffsetCommitResponsePartition>()),
             least(8, 9, 11, 1 + size_of::<messages::offset_commit_response::OffsetCommitResponsePartition>()),
+            least(10, 10, 25, size_of::<messages::offset_commit_response::OffsetCommitResponsePartition>()),
         ],
     },
     ArrayEntry {
@@ -739,7 +741,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "OffsetCommitResponseTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::offset_commit_response::OffsetCommitResponsePartition>(),
-        least: &[least(0, 7, 6, 0), least(8, 9, 7, 0)],
+        least: &[least(0, 7, 6, 0), least(8, 10, 7, 0)],
     },
     ArrayEntry {
         message: "OffsetFetchRequest",
@@ -753,14 +755,14 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "OffsetFetchRequest.Groups",
         lazy: true,
         element_bytes: size_of::<messages::offset_fetch_request::OffsetFetchRequestGroup>(),
-        least: &[least(8, 8, 4, 1), least(9, 9, 9, 1)],
+        least: &[least(8, 8, 4, 1), least(9, 10, 9, 1)],
     },
     ArrayEntry {
         message: "OffsetFetchRequest",
         field: "OffsetFetchRequestGroup.Topics",
         lazy: true,
         element_bytes: size_of::<messages::offset_fetch_request::OffsetFetchRequestTopics>(),
-        least: &[least(8, 9, 8, 5)],
+        least: &[least(8, 9, 8, 5), least(10, 10, 22, 4)],
     },
     ArrayEntry {
         message: "OffsetFetchResponse",
@@ -778,13 +780,22 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "OffsetFetchResponse.Groups",
         lazy: false,
         element_bytes: size_of::<messages::offset_fetch_response::OffsetFetchResponseGroup>(),
-        least: &[least(
-            8,
-            9,
-            30,
-            2 + size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>()
-                + size_of::<messages::offset_fetch_response::OffsetFetchResponseTopics>(),
-        )],
+        least: &[
+            least(
+                8,
+                9,
+                30,
+                2 + size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>()
+                    + size_of::<messages::offset_fetch_response::OffsetFetchResponseTopics>(),
+            ),
+            least(
+                10,
+                10,
+                44,
+                1 + size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>()
+                    + size_of::<messages::offset_fetch_response::OffsetFetchResponseTopics>(),
+            ),
+        ],
     },
     ArrayEntry {
         message: "OffsetFetchResponse",
@@ -798,14 +809,17 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "OffsetFetchResponseGroup.Topics",
         lazy: false,
         element_bytes: size_of::<messages::offset_fetch_response::OffsetFetchResponseTopics>(),
-        least: &[least(8, 9, 24, 1 + size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>())],
+        least: &[
+            least(8, 9, 24, 1 + size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>()),
+            least(10, 10, 38, size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>()),
+        ],
     },
     ArrayEntry {
         message: "OffsetFetchResponse",
         field: "OffsetFetchResponseTopics.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::offset_fetch_response::OffsetFetchResponsePartitions>(),
-        least: &[least(8, 9, 20, 0)],
+        least: &[least(8, 10, 20, 0)],
     },
     ArrayEntry {
         message: "FindCoordinatorRequest",
@@ -861,7 +875,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "DescribeGroupsRequest.Groups",
         lazy: false,
         element_bytes: size_of::<String>(),
-        least: &[least(0, 4, 3, 1), least(5, 5, 2, 1)],
+        least: &[least(0, 4, 3, 1), least(5, 6, 2, 1)],
     },
     ArrayEntry {
         message: "DescribeGroupsResponse",
@@ -873,6 +887,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(3, 3, 39, 7 + size_of::<messages::describe_groups_response::DescribedGroupMember>()),
             least(4, 4, 41, 7 + size_of::<messages::describe_groups_response::DescribedGroupMember>()),
             least(5, 5, 26, 7 + size_of::<messages::describe_groups_response::DescribedGroupMember>()),
+            least(6, 6, 27, 7 + size_of::<messages::describe_groups_response::DescribedGroupMember>()),
         ],
     },
     ArrayEntry {
@@ -880,7 +895,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "DescribedGroup.Members",
         lazy: false,
         element_bytes: size_of::<messages::describe_groups_response::DescribedGroupMember>(),
-        least: &[least(0, 3, 17, 3), least(4, 4, 19, 3), least(5, 5, 10, 3)],
+        least: &[least(0, 3, 17, 3), least(4, 4, 19, 3), least(5, 6, 10, 3)],
     },
     ArrayEntry {
         message: "ListGroupsRequest",
@@ -915,21 +930,21 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ApiVersionsResponse.ApiKeys",
         lazy: false,
         element_bytes: size_of::<messages::api_versions_response::ApiVersion>(),
-        least: &[least(0, 2, 6, 0), least(3, 4, 7, 0)],
+        least: &[least(0, 2, 6, 0), least(3, 5, 7, 0)],
     },
     ArrayEntry {
         message: "ApiVersionsResponse",
         field: "ApiVersionsResponse.SupportedFeatures",
         lazy: false,
         element_bytes: size_of::<messages::api_versions_response::SupportedFeatureKey>(),
-        least: &[least(3, 4, 7, 1)],
+        least: &[least(3, 5, 7, 1)],
     },
     ArrayEntry {
         message: "ApiVersionsResponse",
         field: "ApiVersionsResponse.FinalizedFeatures",
         lazy: false,
         element_bytes: size_of::<messages::api_versions_response::FinalizedFeatureKey>(),
-        least: &[least(3, 4, 7, 1)],
+        least: &[least(3, 5, 7, 1)],
     },
     ArrayEntry {
         message: "CreateTopicsRequest",
@@ -1429,7 +1444,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "DescribeLogDirsRequest.Topics",
         lazy: false,
         element_bytes: size_of::<messages::describe_log_dirs_request::DescribableLogDirTopic>(),
-        least: &[least(0, 1, 11, 5), least(2, 4, 8, 5)],
+        least: &[least(0, 1, 11, 5), least(2, 5, 8, 5)],
     },
     ArrayEntry {
         message: "DescribeLogDirsResponse",
@@ -1458,6 +1473,13 @@ pub const ARRAYS: &[ArrayEntry] = &[
                 2 + size_of::<messages::describe_log_dirs_response::DescribeLogDirsPartition>()
                     + size_of::<messages::describe_log_dirs_response::DescribeLogDirsTopic>(),
             ),
+            least(
+                5,
+                5,
+                49,
+                2 + size_of::<messages::describe_log_dirs_response::DescribeLogDirsPartition>()
+                    + size_of::<messages::describe_log_dirs_response::DescribeLogDirsTopic>(),
+            ),
         ],
     },
     ArrayEntry {
@@ -1467,7 +1489,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         element_bytes: size_of::<messages::describe_log_dirs_response::DescribeLogDirsTopic>(),
         least: &[
             least(0, 1, 28, 1 + size_of::<messages::describe_log_dirs_response::DescribeLogDirsPartition>()),
-            least(2, 4, 26, 1 + size_of::<messages::describe_log_dirs_response::DescribeLogDirsPartition>()),
+            least(2, 5, 26, 1 + size_of::<messages::describe_log_dirs_response::DescribeLogDirsPartition>()),
         ],
     },
     ArrayEntry {
@@ -1475,7 +1497,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "DescribeLogDirsTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::describe_log_dirs_response::DescribeLogDirsPartition>(),
-        least: &[least(0, 1, 21, 0), least(2, 4, 22, 0)],
+        least: &[least(0, 1, 21, 0), least(2, 5, 22, 0)],
     },
     ArrayEntry {
         message: "CreatePartitionsRequest",
@@ -1550,14 +1572,14 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "DeleteGroupsRequest.GroupsNames",
         lazy: false,
         element_bytes: size_of::<String>(),
-        least: &[least(0, 1, 3, 1), least(2, 2, 2, 1)],
+        least: &[least(0, 1, 3, 1), least(2, 3, 2, 1)],
     },
     ArrayEntry {
         message: "DeleteGroupsResponse",
         field: "DeleteGroupsResponse.Results",
         lazy: false,
         element_bytes: size_of::<messages::delete_groups_response::DeletableGroupResult>(),
-        least: &[least(0, 2, 5, 1)],
+        least: &[least(0, 2, 5, 1), least(3, 3, 6, 1)],
     },
     ArrayEntry {
         message: "ElectLeadersRequest",
@@ -1614,7 +1636,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         element_bytes: size_of::<messages::alter_partition_reassignments_request::ReassignableTopic>(),
         least: &[least(
             0,
-            0,
+            1,
             10,
             1 + size_of::<messages::alter_partition_reassignments_request::ReassignablePartition>(),
         )],
@@ -1624,7 +1646,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ReassignableTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::alter_partition_reassignments_request::ReassignablePartition>(),
-        least: &[least(0, 0, 6, 0)],
+        least: &[least(0, 1, 6, 0)],
     },
     ArrayEntry {
         message: "AlterPartitionReassignmentsResponse",
@@ -1633,7 +1655,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         element_bytes: size_of::<messages::alter_partition_reassignments_response::ReassignableTopicResponse>(),
         least: &[least(
             0,
-            0,
+            1,
             12,
             1 + size_of::<messages::alter_partition_reassignments_response::ReassignablePartitionResponse>(),
         )],
@@ -1643,7 +1665,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ReassignableTopicResponse.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::alter_partition_reassignments_response::ReassignablePartitionResponse>(),
-        least: &[least(0, 0, 8, 0)],
+        least: &[least(0, 1, 8, 0)],
     },
     ArrayEntry {
         message: "ListPartitionReassignmentsRequest",
@@ -2148,7 +2170,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "UpdateFeaturesRequest.FeatureUpdates",
         lazy: false,
         element_bytes: size_of::<messages::update_features_request::FeatureUpdateKey>(),
-        least: &[least(0, 1, 6, 1)],
+        least: &[least(0, 2, 6, 1)],
     },
     ArrayEntry {
         message: "UpdateFeaturesResponse",
@@ -2197,7 +2219,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "DescribeClusterResponse.Brokers",
         lazy: false,
         element_bytes: size_of::<messages::describe_cluster_response::DescribeClusterBroker>(),
-        least: &[least(0, 1, 12, 1)],
+        least: &[least(0, 1, 12, 1), least(2, 2, 13, 1)],
     },
     ArrayEntry {
         message: "DescribeProducersRequest",
@@ -2273,21 +2295,21 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ListTransactionsRequest.StateFilters",
         lazy: false,
         element_bytes: size_of::<String>(),
-        least: &[least(0, 1, 2, 1)],
+        least: &[least(0, 2, 2, 1)],
     },
     ArrayEntry {
         message: "ListTransactionsResponse",
         field: "ListTransactionsResponse.UnknownStateFilters",
         lazy: false,
         element_bytes: size_of::<String>(),
-        least: &[least(0, 1, 2, 1)],
+        least: &[least(0, 2, 2, 1)],
     },
     ArrayEntry {
         message: "ListTransactionsResponse",
         field: "ListTransactionsResponse.TransactionStates",
         lazy: false,
         element_bytes: size_of::<messages::list_transactions_response::TransactionState>(),
-        least: &[least(0, 1, 13, 2)],
+        least: &[least(0, 2, 13, 2)],
     },
     ArrayEntry {
         message: "ConsumerGroupHeartbeatRequest",
@@ -2315,50 +2337,71 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ConsumerGroupDescribeRequest.GroupIds",
         lazy: false,
         element_bytes: size_of::<String>(),
-        least: &[least(0, 0, 2, 1)],
+        least: &[least(0, 1, 2, 1)],
     },
     ArrayEntry {
         message: "ConsumerGroupDescribeResponse",
         field: "ConsumerGroupDescribeResponse.Groups",
         lazy: false,
         element_bytes: size_of::<messages::consumer_group_describe_response::DescribedGroup>(),
-        least: &[least(
-            0,
-            0,
-            92,
-            17 + size_of::<String>()
-                + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
-                + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
-                + size_of::<messages::consumer_group_describe_response::Member>(),
-        )],
+        least: &[
+            least(
+                0,
+                0,
+                92,
+                17 + size_of::<String>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
+                    + size_of::<messages::consumer_group_describe_response::Member>(),
+            ),
+            least(
+                1,
+                1,
+                93,
+                17 + size_of::<String>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
+                    + size_of::<messages::consumer_group_describe_response::Member>(),
+            ),
+        ],
     },
     ArrayEntry {
         message: "ConsumerGroupDescribeResponse",
         field: "DescribedGroup.Members",
         lazy: false,
         element_bytes: size_of::<messages::consumer_group_describe_response::Member>(),
-        least: &[least(
-            0,
-            0,
-            69,
-            14 + size_of::<String>()
-                + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
-                + size_of::<messages::consumer_group_describe_response::TopicPartitions>(),
-        )],
+        least: &[
+            least(
+                0,
+                0,
+                69,
+                14 + size_of::<String>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>(),
+            ),
+            least(
+                1,
+                1,
+                70,
+                14 + size_of::<String>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>()
+                    + size_of::<messages::consumer_group_describe_response::TopicPartitions>(),
+            ),
+        ],
     },
     ArrayEntry {
         message: "ConsumerGroupDescribeResponse",
         field: "Member.SubscribedTopicNames",
         lazy: false,
         element_bytes: size_of::<String>(),
-        least: &[least(0, 0, 2, 1)],
+        least: &[least(0, 1, 2, 1)],
     },
     ArrayEntry {
         message: "ConsumerGroupDescribeResponse",
         field: "Assignment.TopicPartitions",
         lazy: false,
         element_bytes: size_of::<messages::consumer_group_describe_response::TopicPartitions>(),
-        least: &[least(0, 0, 24, 5)],
+        least: &[least(0, 1, 24, 5)],
     },
     ArrayEntry {
         message: "ControllerRegistrationRequest",

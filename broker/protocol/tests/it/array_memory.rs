@@ -170,7 +170,11 @@ fn twenty_thousand_names() {
     }
     let old = (0..MANY).map(|_| OffsetFetchRequestTopic { name: "t".into(), partition_indexes: vec![0] });
     survives(&OffsetFetchRequest { topics: Some(old.collect()), ..Default::default() }, 1..=7);
-    let topics = (0..MANY).map(|_| OffsetFetchRequestTopics { name: "t".into(), partition_indexes: vec![0] });
+    let topics = (0..MANY).map(|_| OffsetFetchRequestTopics {
+        name: "t".into(),
+        partition_indexes: vec![0],
+        ..Default::default()
+    });
     let group = OffsetFetchRequestGroup { group_id: "g".into(), topics: Some(topics.collect()), ..Default::default() };
     survives(&OffsetFetchRequest { groups: vec![group].into(), ..Default::default() }, 8..=9);
 }

@@ -109,7 +109,11 @@ fn bad_metadata_record_frames() {
 #[test]
 fn api_versions() {
     assert!(encode(&ApiVersionsRequest::default(), 0).is_empty());
-    let request = ApiVersionsRequest { client_software_name: "kedge".into(), client_software_version: "0.1".into() };
+    let request = ApiVersionsRequest {
+        client_software_name: "kedge".into(),
+        client_software_version: "0.1".into(),
+        ..Default::default()
+    };
     insta::assert_snapshot!("api_versions_request_v3", check(&request, 3));
     let api = api_versions_response::ApiVersion { api_key: 18, min_version: 0, max_version: 4 };
     let response = ApiVersionsResponse { error_code: 35, api_keys: vec![api], ..Default::default() };

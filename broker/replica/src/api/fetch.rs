@@ -1,8 +1,8 @@
-//! Fetch (key 1), versions 0–17, of consumers and of followers.
+//! Fetch (key 1), versions 0–18, of consumers and of followers.
 //!
 //! - v4: isolation level. v5: log start offset. v7: sessions. v9: the reader's leader epoch. v11: rack. v12: flexible, diverging
 //!   epochs (KIP-595), current leader. v13: topic ids. v15: replica id and broker epoch in a tagged field (KIP-903). v16: who leads
-//!   instead (KIP-951). v17: the replica's directory id, which brokers have no use for.
+//!   instead (KIP-951). v17, v18: the replica's directory id and high watermark, which brokers have no use for.
 //! - v0–1 get message format v0, v2–3 format v1 (`down_conversion`), unless `message.downconversion.enable` is off or a follower asks.
 //! - From v11 a consumer is served by any replica, and `replica.selector.class` has the leader name one in its rack (KIP-392).
 //! - A read_committed reader is told what was aborted; the list is null, not empty, for everybody else and where nothing was read.
@@ -46,7 +46,7 @@ use crate::{
 };
 
 /// Served versions.
-pub const VERSIONS: RangeInclusive<i16> = 0..=17;
+pub const VERSIONS: RangeInclusive<i16> = 0..=18;
 const FIRST_RESPONSE_LIMIT_VERSION: i16 = 3;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 6;
 const FIRST_ZSTD_VERSION: i16 = 10;

@@ -1,7 +1,8 @@
-//! ListOffsets (key 2), versions 0–9.
+//! ListOffsets (key 2), versions 0–11.
 //!
 //! - v2: isolation level. v4: leader epochs. v7: timestamp −3 (largest timestamp). v8: −4 (earliest local offset, which without
-//!   tiered storage is the earliest). v9: −5 (latest tiered offset: there is none, −1).
+//!   tiered storage is the earliest). v9: −5 (latest tiered offset: there is none, −1). v10: a timeout for tiered storage.
+//!   v11: −6 (earliest offset that waits for its upload: also −1).
 //! - v0 answers with where segments begin, by when they were last written.
 //! - A new leader whose high watermark has not reached the start of its epoch yet answers OFFSET_NOT_AVAILABLE to clients that ask
 //!   for the latest offset (LEADER_NOT_AVAILABLE below v5), so that nobody sees offsets run backwards.
@@ -26,18 +27,20 @@ use kedge_protocol::{
 use crate::{ImageCell, ReplicaManager, partition::Partition, protocol::DEBUGGING_REPLICA_ID};
 
 /// Served versions.
-pub const VERSIONS: RangeInclusive<i16> = 0..=9;
+pub const VERSIONS: RangeInclusive<i16> = 0..=11;
 const FIRST_LEADER_EPOCH_VERSION: i16 = 4;
 const FIRST_OFFSET_NOT_AVAILABLE_VERSION: i16 = 5;
 const FIRST_MAX_TIMESTAMP_VERSION: i16 = 7;
 const FIRST_EARLIEST_LOCAL_VERSION: i16 = 8;
 const FIRST_LATEST_TIERED_VERSION: i16 = 9;
+const FIRST_PENDING_UPLOAD_VERSION: i16 = 11;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
 const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
+const EARLIEST_PENDING_UPLOAD: i64 = -6;
 /// A replica id below this one is a client's.
 const FIRST_REPLICA_ID: i32 = 0;
 const READ_COMMITTED: i8 = 1;
@@ -181,7 +184,8 @@ fn look_up(
     let is_unsupported = (asked.timestamp == MAX_TIMESTAMP && api_version < FIRST_MAX_TIMESTAMP_VERSION)
         || (asked.timestamp == EARLIEST_LOCAL && api_version < FIRST_EARLIEST_LOCAL_VERSION)
         || (asked.timestamp == LATEST_TIERED && api_version < FIRST_LATEST_TIERED_VERSION)
-        || asked.timestamp < LATEST_TIERED;
+        || (asked.timestamp == EARLIEST_PENDING_UPLOAD && api_version < FIRST_PENDING_UPLOAD_VERSION)
+        || asked.timestamp < EARLIEST_PENDING_UPLOAD;
     if is_unsupported {
         return Err(ErrorCode::UNSUPPORTED_VERSION);
     }
@@ -232,7 +236,7 @@ fn by_timestamp(
             let log_start_offset = log.log_start_offset();
             return without_timestamp(log_start_offset, log.leader_epoch_of(log_start_offset).unwrap_or(-1));
         }
-        LATEST_TIERED => return without_timestamp(-1, -1),
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => return without_timestamp(-1, -1),
         MAX_TIMESTAMP => log.offset_of_max_timestamp()?,
         timestamp => log.offset_for_timestamp(timestamp)?,
     };

@@ -186,8 +186,12 @@ impl Fetcher {
             ..Default::default()
         };
         let topic = ListOffsetsTopic { name: asked.partition.topic_name().to_owned(), partitions: vec![partition] };
-        let request =
-            ListOffsetsRequest { replica_id: self.shared.context.broker_id, isolation_level: 0, topics: vec![topic] };
+        let request = ListOffsetsRequest {
+            replica_id: self.shared.context.broker_id,
+            isolation_level: 0,
+            topics: vec![topic],
+            ..Default::default()
+        };
         let timeout = self.shared.config.replica_socket_timeout;
         let response = to_leader.connection.call_newest(1..=ListOffsetsRequest::MAX_VERSION, &request, timeout).await?;
         let answer = response.topics.into_iter().flat_map(|topic| topic.partitions).next();

@@ -191,7 +191,7 @@ async fn a_read_committed_reader_is_told_what_was_aborted_and_sees_no_open_trans
     let latest = |isolation_level| {
         let partition = ListOffsetsPartition { timestamp: -1, current_leader_epoch: -1, ..Default::default() };
         let topic = ListOffsetsTopic { name: TOPIC_NAME.to_owned(), partitions: vec![partition] };
-        let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics: vec![topic] };
+        let request = ListOffsetsRequest { replica_id: -1, isolation_level, topics: vec![topic], ..Default::default() };
         let context = RequestContext::for_test(ApiKey::LIST_OFFSETS, 9);
         let answer = list_offsets::list_offsets(&fixture.broker.manager, &fixture.images, &context, request);
         answer.topics[0].partitions[0].offset
@@ -443,7 +443,7 @@ async fn list_offsets_by_timestamp() {
         let partition =
             ListOffsetsPartition { partition_index, timestamp, current_leader_epoch: -1, ..Default::default() };
         let topic = ListOffsetsTopic { name: TOPIC_NAME.to_owned(), partitions: vec![partition] };
-        let request = ListOffsetsRequest { replica_id, isolation_level: 0, topics: vec![topic] };
+        let request = ListOffsetsRequest { replica_id, isolation_level: 0, topics: vec![topic], ..Default::default() };
         let context = RequestContext::for_test(ApiKey::LIST_OFFSETS, api_version);
         let response = list_offsets::list_offsets(&fixture.broker.manager, &fixture.images, &context, request);
         let mut out = kedge_protocol::wire::Encoder::new();

@@ -474,7 +474,8 @@ async fn the_offsets_topic_stays_small_and_keeps_every_offset() {
     let mut connection = NodeConnection::connect(&connector::plain(), &address, "test", TIMEOUT).await.unwrap();
     for committed_offset in 0..=700 {
         let partition = OffsetCommitRequestPartition { committed_offset, ..Default::default() };
-        let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition] };
+        let topic =
+            OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition], ..Default::default() };
         let commit = OffsetCommitRequest {
             group_id: "busy".to_owned(),
             topics: [topic].into_iter().collect(),

@@ -194,7 +194,8 @@ fn reassignments_fit_the_topic_znode() {
         }
         let partitions = (0..2_000).map(|partition_id| (partition_id, Some(BROKERS.collect()))).collect();
         let topics = vec![reassignment::ReassignableTopic { name: "t".to_owned(), partitions }];
-        let request = reassignment::AlterPartitionReassignmentsRequest { topics };
+        let request =
+            reassignment::AlterPartitionReassignmentsRequest { topics, allow_replication_factor_change: true };
         let results = cluster.decide(|context| reassignment::alter_partition_reassignments(context, &request));
         results.into_iter().try_for_each(|partition| partition.result)
     });

@@ -294,5 +294,5 @@ pub(super) fn reassignment(
         name: topic_name.to_owned(),
         partitions: vec![ReassignablePartition { partition_index, replicas }],
     };
-    AlterPartitionReassignmentsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS }
+    AlterPartitionReassignmentsRequest { topics: vec![topic], timeout_ms: TIMEOUT_MS, ..Default::default() }
 }

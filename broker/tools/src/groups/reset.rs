@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kedge_client::admin::{ANY_VERSION, AdminClient, Target};
+use kedge_client::admin::{AdminClient, OFFSET_COMMIT_BY_NAME, Target};
 use kedge_protocol::{
     messages::{
         MetadataResponse, OffsetCommitRequest,
@@ -190,14 +190,16 @@ async fn commit(client: &mut AdminClient, group: &str, offsets: &Offsets) -> Res
     if topics.is_empty() {
         return Ok(());
     }
-    let topics: LazyArray<OffsetCommitRequestTopic> =
-        topics.into_iter().map(|(name, partitions)| OffsetCommitRequestTopic { name, partitions }).collect();
+    let topics: LazyArray<OffsetCommitRequestTopic> = topics
+        .into_iter()
+        .map(|(name, partitions)| OffsetCommitRequestTopic { name, partitions, ..Default::default() })
+        .collect();
     let make = |_| OffsetCommitRequest { group_id: group.to_owned(), topics: topics.clone(), ..Default::default() };
     let codes = |answer: &kedge_protocol::messages::OffsetCommitResponse| -> Vec<i16> {
         answer.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code).collect()
     };
     let is_stale = |answer: &_| codes(answer).into_iter().any(is_coordinator_elsewhere);
-    let answer = client.call(Target::CoordinatorOf(group), ANY_VERSION, make, is_stale).await?;
+    let answer = client.call(Target::CoordinatorOf(group), OFFSET_COMMIT_BY_NAME, make, is_stale).await?;
     codes(&answer).into_iter().try_for_each(|code| check(code, None))
 }
 

@@ -60,7 +60,8 @@ pub(super) async fn reassign(
         topics.entry(topic).or_default().push(ReassignablePartition { partition_index, replicas });
     }
     let topics = topics.into_iter().map(|(name, partitions)| ReassignableTopic { name, partitions });
-    let request = AlterPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics: topics.collect() };
+    let request =
+        AlterPartitionReassignmentsRequest { timeout_ms: TIMEOUT_MS, topics: topics.collect(), ..Default::default() };
     let is_stale = |answer: &AlterPartitionReassignmentsResponse| is_not_controller(answer.error_code);
     let answer = client.call(Target::Controller, ANY_VERSION, |_| request.clone(), is_stale).await?;
     let told = |code: i16, text: Option<String>| text.unwrap_or_else(|| ErrorCode(code).message().to_owned());

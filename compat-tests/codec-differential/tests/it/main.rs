@@ -233,6 +233,27 @@ fn one_value(
     if read_back == written_by_us { Ok(()) } else { Err(format!("{written_by_us:02x?} became {read_back:02x?}")) }
 }
 
+/// How many of an API's newest versions are of Kafka 4. The real-process tests have librdkafka and Apache Kafka speak them.
+const KAFKA_4_VERSIONS: [(&str, i16); 17] = [
+    ("Fetch", 1),
+    ("ListOffsets", 2),
+    ("Metadata", 1),
+    ("OffsetCommit", 1),
+    ("OffsetFetch", 1),
+    ("DescribeGroups", 1),
+    ("ApiVersions", 1),
+    ("DescribeLogDirs", 1),
+    ("DeleteGroups", 1),
+    ("AlterPartitionReassignments", 1),
+    ("Vote", 1),
+    ("UpdateFeatures", 1),
+    ("DescribeCluster", 1),
+    ("ListTransactions", 1),
+    ("ConsumerGroupHeartbeat", 1),
+    ("ConsumerGroupDescribe", 1),
+    ("ListClientMetricsResources", 1),
+];
+
 #[test]
 fn values_survive_both_codecs_both_ways() {
     let mut random = seeded(3);
@@ -240,11 +261,9 @@ fn values_survive_both_codecs_both_ways() {
     let mut checked = 0;
     for theirs in THEIRS {
         let ours = MESSAGES.iter().find(|entry| entry.name == theirs.name).expect("the list names messages of ours");
-        // Their newest versions are of Kafka 4. The real-process tests have librdkafka and Apache Kafka speak them.
-        let is_newer = ["ConsumerGroupHeartbeat", "ListClientMetricsResources", "VoteRe"]
-            .iter()
-            .any(|prefix| ours.name.starts_with(prefix));
-        let max_version = ours.max_version - i16::from(is_newer);
+        let api = ours.name.trim_end_matches("Request").trim_end_matches("Response");
+        let newer_count = KAFKA_4_VERSIONS.iter().find(|(name, _)| *name == api).map_or(0, |(_, count)| *count);
+        let max_version = ours.max_version - newer_count;
         assert_eq!((ours.min_version, max_version), theirs.versions, "{}", ours.name);
         for version in ours.min_version..=max_version {
             let bug = KNOWN_BUGS.iter().find(|(name, versions, _)| *name == ours.name && versions.contains(&version));

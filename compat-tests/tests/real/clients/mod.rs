@@ -9,6 +9,8 @@ mod consumer_groups;
 mod exactly_once;
 mod group_hand_over;
 #[cfg(feature = "long")]
+mod long_kafka_4_tools;
+#[cfg(feature = "long")]
 mod long_old_java_clients;
 #[cfg(feature = "long")]
 mod long_streams;

@@ -148,7 +148,7 @@ impl Watched {
         replicas.truncate(1 + below(&mut self.random, 3));
         let replicas = (below(&mut self.random, 3) > 0).then_some(replicas);
         let topics = vec![ReassignableTopic { name, partitions: vec![(partition_id, replicas)] }];
-        let request = AlterPartitionReassignmentsRequest { topics };
+        let request = AlterPartitionReassignmentsRequest { topics, allow_replication_factor_change: true };
         self.check(|context, _| alter_partition_reassignments(context, &request));
         self.check(|context, _| scan(context));
     }

@@ -64,7 +64,10 @@ impl Cluster {
 
 fn order(name: &str, partition_id: PartitionId, replicas: Option<&[BrokerId]>) -> AlterPartitionReassignmentsRequest {
     let partitions = vec![(partition_id, replicas.map(<[BrokerId]>::to_vec))];
-    AlterPartitionReassignmentsRequest { topics: vec![ReassignableTopic { name: name.to_owned(), partitions }] }
+    AlterPartitionReassignmentsRequest {
+        topics: vec![ReassignableTopic { name: name.to_owned(), partitions }],
+        allow_replication_factor_change: true,
+    }
 }
 
 #[test]
@@ -136,7 +139,8 @@ fn refusals_are_per_partition() {
         let orders: &[(i32, &[i32])] = &[(0, &[]), (0, &[3, 3]), (0, &[-1, 3]), (0, &[9]), (7, &[3]), (1, &[3, 2])];
         let topics = [("t", orders), ("u", &[(0, &[3])]), ("gone", &[(0, &[3, 1]), (0, &[4])])];
         let topics = topics.map(|(name, it)| ReassignableTopic { name: name.to_owned(), partitions: partitions(it) });
-        let request = AlterPartitionReassignmentsRequest { topics: topics.to_vec() };
+        let request =
+            AlterPartitionReassignmentsRequest { topics: topics.to_vec(), allow_replication_factor_change: true };
         let decision = cluster.quietly(|context, _| alter_partition_reassignments(context, &request));
         for result in decision.response {
             cluster.transcript.push_str(&format!("{}-{}: ", result.topic_name, result.partition_id));

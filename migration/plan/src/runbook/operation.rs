@@ -128,6 +128,8 @@ impl Runbook<'_> {
                 self.kedge("", self.commands.back_up_voter(&kraft_file, &self.commands.plan_dir));
             }
             H::UpgradeFeatures => {
+                self.say("Store the brokers' `min.insync.replicas` for the whole cluster. Otherwise, the upgrade can lower it.");
+                self.kedge("", self.commands.pin_min_isr());
                 self.say("Then upgrade the features:");
                 self.run(
                     "features",

@@ -162,16 +162,24 @@ fn groups() -> Vec<(ApiKey, Sample)> {
     vec![
         one(OffsetCommitRequest {
             group_id: group(),
-            topics: vec![offset_commit_request::OffsetCommitRequestTopic { name: orders(), partitions: Vec::new() }]
-                .into(),
+            topics: vec![offset_commit_request::OffsetCommitRequestTopic {
+                name: orders(),
+                partitions: Vec::new(),
+                ..Default::default()
+            }]
+            .into(),
             ..Default::default()
         }),
         one(OffsetFetchRequest {
             groups: vec![offset_fetch_request::OffsetFetchRequestGroup {
                 group_id: group(),
                 topics: Some(
-                    vec![offset_fetch_request::OffsetFetchRequestTopics { name: orders(), partition_indexes: vec![0] }]
-                        .into(),
+                    vec![offset_fetch_request::OffsetFetchRequestTopics {
+                        name: orders(),
+                        partition_indexes: vec![0],
+                        ..Default::default()
+                    }]
+                    .into(),
                 ),
                 ..Default::default()
             }]

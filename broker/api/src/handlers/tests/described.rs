@@ -108,7 +108,11 @@ async fn authorized_operations_are_told_to_whom_asks_for_them() {
         let metadata = node.ask(10, &metadata).await.expect("served");
         assert_eq!(metadata.cluster_authorized_operations, told(OF_CLUSTER));
         assert_eq!(metadata.topics[0].topic_authorized_operations, told(OF_TOPIC));
-        let cluster = DescribeClusterRequest { include_cluster_authorized_operations: is_asked, endpoint_type: 1 };
+        let cluster = DescribeClusterRequest {
+            include_cluster_authorized_operations: is_asked,
+            endpoint_type: 1,
+            ..Default::default()
+        };
         let cluster = node.ask(1, &cluster).await.expect("served");
         assert_eq!(cluster.cluster_authorized_operations, told(OF_CLUSTER));
         let groups = DescribeGroupsRequest { groups: vec!["g".to_owned()], include_authorized_operations: is_asked };

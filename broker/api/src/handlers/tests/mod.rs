@@ -6,6 +6,7 @@ mod config_resources;
 mod configuration_page;
 mod described;
 mod every_version;
+mod kafka_4_versions;
 mod leader_and_isr;
 mod log_dirs;
 mod metadata;
@@ -238,8 +239,11 @@ impl TestNode {
 
 /// What ApiVersions lists, with the newest version.
 pub(super) async fn listed(apis: &ApiTable) -> Vec<(ApiKey, i16)> {
-    let request =
-        ApiVersionsRequest { client_software_name: "test".to_owned(), client_software_version: "1".to_owned() };
+    let request = ApiVersionsRequest {
+        client_software_name: "test".to_owned(),
+        client_software_version: "1".to_owned(),
+        ..Default::default()
+    };
     let response = ask(apis, RequestContext::for_test(ApiKey::API_VERSIONS, 3), &request).await;
     let listed = response.expect("ApiVersions is always answered").api_keys;
     listed.iter().map(|api| (ApiKey(api.api_key), api.max_version)).collect()

@@ -71,7 +71,8 @@ impl TestNode {
 
     /// The error and offset of `orders-0`.
     async fn fetch_offset(&self, group: &str, require_stable: bool) -> (ErrorCode, i64) {
-        let topic = OffsetFetchRequestTopics { name: "orders".to_owned(), partition_indexes: vec![0] };
+        let topic =
+            OffsetFetchRequestTopics { name: "orders".to_owned(), partition_indexes: vec![0], ..Default::default() };
         let group = OffsetFetchRequestGroup {
             group_id: group.to_owned(),
             topics: Some(vec![topic].into()),
@@ -109,7 +110,11 @@ async fn each_partition_gets_its_own_answer() {
     let node = TestNode::kraft().await;
     node.coordinate_groups().await;
     let partition = |partition_index| OffsetCommitRequestPartition { partition_index, ..Default::default() };
-    let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition(0), partition(1)] };
+    let topic = OffsetCommitRequestTopic {
+        name: "orders".to_owned(),
+        partitions: vec![partition(0), partition(1)],
+        ..Default::default()
+    };
     let commit = OffsetCommitRequest { group_id: "g".to_owned(), topics: vec![topic].into(), ..Default::default() };
     let committed = node.ask(8, &commit).await.expect("served");
     assert!(committed.topics[0].partitions.iter().all(|partition| partition.error_code == 0), "{committed:?}");

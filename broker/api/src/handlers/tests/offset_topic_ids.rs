@@ -46,7 +46,8 @@ impl TestNode {
 
     async fn commit_orders(&self, committed_offset: i64) {
         let partition = OffsetCommitRequestPartition { committed_offset, ..Default::default() };
-        let topic = OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition] };
+        let topic =
+            OffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition], ..Default::default() };
         let commit = OffsetCommitRequest { group_id: "g".to_owned(), topics: vec![topic].into(), ..Default::default() };
         assert_eq!(self.ask(8, &commit).await.expect("served").topics[0].partitions[0].error_code, 0);
     }

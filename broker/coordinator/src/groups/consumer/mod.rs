@@ -21,7 +21,6 @@ pub(super) mod events;
 mod heartbeat;
 pub(super) mod records;
 mod subscriptions;
-pub(super) mod topic_regex;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,22 +4,33 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `AlterPartitionReassignmentsRequest` of `AlterPartitionReassignmentsRequest`, versions 0–0.
+/// `AlterPartitionReassignmentsRequest` of `AlterPartitionReassignmentsRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterPartitionReassignmentsRequest {
     /// TimeoutMs: `int32 0+ default=60000`.
     pub timeout_ms: i32,
+    /// AllowReplicationFactorChange: `bool 1+ default=true`.
+    pub allow_replication_factor_change: bool,
     /// Topics: `[]ReassignableTopic 0+`.
     pub topics: Vec<ReassignableTopic>,
 }
 impl Default for AlterPartitionReassignmentsRequest {
     fn default() -> Self {
-        AlterPartitionReassignmentsRequest { timeout_ms: 60000, topics: Default::default() }
+        AlterPartitionReassignmentsRequest {
+            timeout_ms: 60000,
+            allow_replication_factor_change: true,
+            topics: Default::default(),
+        }
     }
 }
 impl Body for AlterPartitionReassignmentsRequest {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.timeout_ms);
+        if version >= 1 {
+            out.bool(self.allow_replication_factor_change);
+        } else if !self.allow_replication_factor_change {
+            out.not_in_version("AlterPartitionReassignmentsRequest.AllowReplicationFactorChange", version);
+        }
         out.structs(true, version, "AlterPartitionReassignmentsRequest.Topics", &self.topics);
         out.uvarint(0);
     }
@@ -27,6 +38,7 @@ impl Body for AlterPartitionReassignmentsRequest {
         let outer = input.enter("AlterPartitionReassignmentsRequest");
         let this = AlterPartitionReassignmentsRequest {
             timeout_ms: input.i32(),
+            allow_replication_factor_change: if version >= 1 { input.bool() } else { true },
             topics: input.structs(true, version, "Topics"),
         };
         input.skip_tags();
@@ -39,6 +51,9 @@ impl Sample for AlterPartitionReassignmentsRequest {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
         this.timeout_ms = sample::bits(random) as i32;
+        if version >= 1 {
+            this.allow_replication_factor_change = random() & 1 == 1;
+        }
         this.topics = sample::vec(random, |random| ReassignableTopic::sample(version, random));
         this
     }
@@ -46,14 +61,14 @@ impl Sample for AlterPartitionReassignmentsRequest {
 impl Message for AlterPartitionReassignmentsRequest {
     const NAME: &'static str = "AlterPartitionReassignmentsRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for AlterPartitionReassignmentsRequest {
     const KEY: ApiKey = ApiKey::ALTER_PARTITION_REASSIGNMENTS;
     type Response = super::alter_partition_reassignments_response::AlterPartitionReassignmentsResponse;
 }
-/// `ReassignableTopic` of `AlterPartitionReassignmentsRequest`, versions 0–0.
+/// `ReassignableTopic` of `AlterPartitionReassignmentsRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ReassignableTopic {
     /// Name: `string 0+`.
@@ -87,7 +102,7 @@ impl Sample for ReassignableTopic {
         this
     }
 }
-/// `ReassignablePartition` of `AlterPartitionReassignmentsRequest`, versions 0–0.
+/// `ReassignablePartition` of `AlterPartitionReassignmentsRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ReassignablePartition {
     /// PartitionIndex: `int32 0+`.

@@ -3,11 +3,13 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `AlterPartitionReassignmentsResponse` of `AlterPartitionReassignmentsResponse`, versions 0–0.
+/// `AlterPartitionReassignmentsResponse` of `AlterPartitionReassignmentsResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AlterPartitionReassignmentsResponse {
     /// ThrottleTimeMs: `int32 0+`.
     pub throttle_time_ms: i32,
+    /// AllowReplicationFactorChange: `bool 1+ default=true ignorable`.
+    pub allow_replication_factor_change: bool,
     /// ErrorCode: `int16 0+`.
     pub error_code: i16,
     /// ErrorMessage: `string 0+ null=0+`.
@@ -19,6 +21,7 @@ impl Default for AlterPartitionReassignmentsResponse {
     fn default() -> Self {
         AlterPartitionReassignmentsResponse {
             throttle_time_ms: 0,
+            allow_replication_factor_change: true,
             error_code: 0,
             error_message: Some(Default::default()),
             responses: Default::default(),
@@ -28,6 +31,9 @@ impl Default for AlterPartitionReassignmentsResponse {
 impl Body for AlterPartitionReassignmentsResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.i32(self.throttle_time_ms);
+        if version >= 1 {
+            out.bool(self.allow_replication_factor_change);
+        }
         out.error_code(self.error_code);
         out.opt_string(true, true, "AlterPartitionReassignmentsResponse.ErrorMessage", self.error_message.as_deref());
         out.structs(true, version, "AlterPartitionReassignmentsResponse.Responses", &self.responses);
@@ -37,6 +43,7 @@ impl Body for AlterPartitionReassignmentsResponse {
         let outer = input.enter("AlterPartitionReassignmentsResponse");
         let this = AlterPartitionReassignmentsResponse {
             throttle_time_ms: input.i32(),
+            allow_replication_factor_change: if version >= 1 { input.bool() } else { true },
             error_code: input.i16(),
             error_message: input.opt_string(true, true, "ErrorMessage"),
             responses: input.structs(true, version, "Responses"),
@@ -51,6 +58,9 @@ impl Sample for AlterPartitionReassignmentsResponse {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
         this.throttle_time_ms = sample::bits(random) as i32;
+        if version >= 1 {
+            this.allow_replication_factor_change = random() & 1 == 1;
+        }
         this.error_code = sample::bits(random) as i16;
         this.error_message = sample::nullable(random, true, |random| sample::string(random));
         this.responses = sample::vec(random, |random| ReassignableTopicResponse::sample(version, random));
@@ -60,13 +70,13 @@ impl Sample for AlterPartitionReassignmentsResponse {
 impl Message for AlterPartitionReassignmentsResponse {
     const NAME: &'static str = "AlterPartitionReassignmentsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `ReassignableTopicResponse` of `AlterPartitionReassignmentsResponse`, versions 0–0.
+/// `ReassignableTopicResponse` of `AlterPartitionReassignmentsResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ReassignableTopicResponse {
     /// Name: `string 0+`.
@@ -100,7 +110,7 @@ impl Sample for ReassignableTopicResponse {
         this
     }
 }
-/// `ReassignablePartitionResponse` of `AlterPartitionReassignmentsResponse`, versions 0–0.
+/// `ReassignablePartitionResponse` of `AlterPartitionReassignmentsResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReassignablePartitionResponse {
     /// PartitionIndex: `int32 0+`.

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `ApiVersionsResponse` of `ApiVersionsResponse`, versions 0–4.
+/// `ApiVersionsResponse` of `ApiVersionsResponse`, versions 0–5.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ApiVersionsResponse {
     /// ErrorCode: `int16 0+`.
@@ -131,13 +131,13 @@ impl Sample for ApiVersionsResponse {
 impl Message for ApiVersionsResponse {
     const NAME: &'static str = "ApiVersionsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 4;
+    const MAX_VERSION: i16 = 5;
     const FIRST_FLEXIBLE: i16 = 3;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `ApiVersion` of `ApiVersionsResponse`, versions 0–4.
+/// `ApiVersion` of `ApiVersionsResponse`, versions 0–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ApiVersion {
     /// ApiKey: `int16 0+`.
@@ -178,7 +178,7 @@ impl Sample for ApiVersion {
         this
     }
 }
-/// `SupportedFeatureKey` of `ApiVersionsResponse`, versions 3–4.
+/// `SupportedFeatureKey` of `ApiVersionsResponse`, versions 3–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct SupportedFeatureKey {
     /// Name: `string 3+`.
@@ -217,7 +217,7 @@ impl Sample for SupportedFeatureKey {
         this
     }
 }
-/// `FinalizedFeatureKey` of `ApiVersionsResponse`, versions 3–4.
+/// `FinalizedFeatureKey` of `ApiVersionsResponse`, versions 3–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct FinalizedFeatureKey {
     /// Name: `string 3+`.

@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `ConsumerGroupDescribeRequest` of `ConsumerGroupDescribeRequest`, versions 0–0.
+/// `ConsumerGroupDescribeRequest` of `ConsumerGroupDescribeRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ConsumerGroupDescribeRequest {
     /// GroupIds: `[]string 0+`.
@@ -41,7 +41,7 @@ impl Sample for ConsumerGroupDescribeRequest {
 impl Message for ConsumerGroupDescribeRequest {
     const NAME: &'static str = "ConsumerGroupDescribeRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for ConsumerGroupDescribeRequest {

@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `ConsumerGroupDescribeResponse` of `ConsumerGroupDescribeResponse`, versions 0–0.
+/// `ConsumerGroupDescribeResponse` of `ConsumerGroupDescribeResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ConsumerGroupDescribeResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -41,13 +41,13 @@ impl Sample for ConsumerGroupDescribeResponse {
 impl Message for ConsumerGroupDescribeResponse {
     const NAME: &'static str = "ConsumerGroupDescribeResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `DescribedGroup` of `ConsumerGroupDescribeResponse`, versions 0–0.
+/// `DescribedGroup` of `ConsumerGroupDescribeResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribedGroup {
     /// ErrorCode: `int16 0+`.
@@ -131,8 +131,8 @@ impl Sample for DescribedGroup {
         this
     }
 }
-/// `Member` of `ConsumerGroupDescribeResponse`, versions 0–0.
-#[derive(Clone, Debug, PartialEq, Default)]
+/// `Member` of `ConsumerGroupDescribeResponse`, versions 0–1.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Member {
     /// MemberId: `string 0+`.
     pub member_id: String,
@@ -154,6 +154,25 @@ pub struct Member {
     pub assignment: Assignment,
     /// TargetAssignment: `Assignment 0+`.
     pub target_assignment: Assignment,
+    /// MemberType: `int8 1+ default=-1 ignorable`.
+    pub member_type: i8,
+}
+impl Default for Member {
+    fn default() -> Self {
+        Member {
+            member_id: Default::default(),
+            instance_id: None,
+            rack_id: None,
+            member_epoch: 0,
+            client_id: Default::default(),
+            client_host: Default::default(),
+            subscribed_topic_names: Default::default(),
+            subscribed_topic_regex: None,
+            assignment: Default::default(),
+            target_assignment: Default::default(),
+            member_type: -1,
+        }
+    }
 }
 impl Body for Member {
     fn write(&self, version: i16, out: &mut Encoder) {
@@ -167,6 +186,9 @@ impl Body for Member {
         out.opt_string(true, true, "Member.SubscribedTopicRegex", self.subscribed_topic_regex.as_deref());
         self.assignment.write(version, out);
         self.target_assignment.write(version, out);
+        if version >= 1 {
+            out.i8(self.member_type);
+        }
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -182,6 +204,7 @@ impl Body for Member {
             subscribed_topic_regex: input.opt_string(true, true, "SubscribedTopicRegex"),
             assignment: Assignment::read(version, input),
             target_assignment: Assignment::read(version, input),
+            member_type: if version >= 1 { input.i8() } else { -1 },
         };
         input.skip_tags();
         input.enter(outer);
@@ -202,10 +225,13 @@ impl Sample for Member {
         this.subscribed_topic_regex = sample::nullable(random, true, |random| sample::string(random));
         this.assignment = Assignment::sample(version, random);
         this.target_assignment = Assignment::sample(version, random);
+        if version >= 1 {
+            this.member_type = sample::bits(random) as i8;
+        }
         this
     }
 }
-/// `TopicPartitions` of `ConsumerGroupDescribeResponse`, versions 0–0.
+/// `TopicPartitions` of `ConsumerGroupDescribeResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicPartitions {
     /// TopicId: `uuid 0+`.
@@ -244,7 +270,7 @@ impl Sample for TopicPartitions {
         this
     }
 }
-/// `Assignment` of `ConsumerGroupDescribeResponse`, versions 0–0.
+/// `Assignment` of `ConsumerGroupDescribeResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Assignment {
     /// TopicPartitions: `[]TopicPartitions 0+`.

@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `DeleteGroupsRequest` of `DeleteGroupsRequest`, versions 0–2.
+/// `DeleteGroupsRequest` of `DeleteGroupsRequest`, versions 0–3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DeleteGroupsRequest {
     /// GroupsNames: `[]string 0+`.
@@ -40,7 +40,7 @@ impl Sample for DeleteGroupsRequest {
 impl Message for DeleteGroupsRequest {
     const NAME: &'static str = "DeleteGroupsRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 2;
+    const MAX_VERSION: i16 = 3;
     const FIRST_FLEXIBLE: i16 = 2;
 }
 impl Request for DeleteGroupsRequest {

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `DeleteGroupsResponse` of `DeleteGroupsResponse`, versions 0–2.
+/// `DeleteGroupsResponse` of `DeleteGroupsResponse`, versions 0–3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DeleteGroupsResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -46,25 +46,30 @@ impl Sample for DeleteGroupsResponse {
 impl Message for DeleteGroupsResponse {
     const NAME: &'static str = "DeleteGroupsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 2;
+    const MAX_VERSION: i16 = 3;
     const FIRST_FLEXIBLE: i16 = 2;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `DeletableGroupResult` of `DeleteGroupsResponse`, versions 0–2.
+/// `DeletableGroupResult` of `DeleteGroupsResponse`, versions 0–3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DeletableGroupResult {
     /// GroupId: `string 0+`.
     pub group_id: String,
     /// ErrorCode: `int16 0+`.
     pub error_code: i16,
+    /// ErrorMessage: `string 3+ null=3+ default=null ignorable`.
+    pub error_message: Option<String>,
 }
 impl Body for DeletableGroupResult {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 2;
         out.string(flexible, "DeletableGroupResult.GroupId", &self.group_id);
         out.error_code(self.error_code);
+        if version >= 3 {
+            out.opt_string(flexible, true, "DeletableGroupResult.ErrorMessage", self.error_message.as_deref());
+        }
         if flexible {
             out.uvarint(0);
         }
@@ -72,7 +77,11 @@ impl Body for DeletableGroupResult {
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("DeletableGroupResult");
         let flexible = version >= 2;
-        let this = DeletableGroupResult { group_id: input.string(flexible, "GroupId"), error_code: input.i16() };
+        let this = DeletableGroupResult {
+            group_id: input.string(flexible, "GroupId"),
+            error_code: input.i16(),
+            error_message: if version >= 3 { input.opt_string(flexible, true, "ErrorMessage") } else { None },
+        };
         if flexible {
             input.skip_tags();
         }
@@ -86,6 +95,9 @@ impl Sample for DeletableGroupResult {
         let mut this = Self::default();
         this.group_id = sample::string(random);
         this.error_code = sample::bits(random) as i16;
+        if version >= 3 {
+            this.error_message = sample::nullable(random, true, |random| sample::string(random));
+        }
         this
     }
 }

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `DescribeClusterResponse` of `DescribeClusterResponse`, versions 0–1.
+/// `DescribeClusterResponse` of `DescribeClusterResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeClusterResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -90,13 +90,13 @@ impl Sample for DescribeClusterResponse {
 impl Message for DescribeClusterResponse {
     const NAME: &'static str = "DescribeClusterResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `DescribeClusterBroker` of `DescribeClusterResponse`, versions 0–1.
+/// `DescribeClusterBroker` of `DescribeClusterResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribeClusterBroker {
     /// BrokerId: `int32 0+`.
@@ -107,6 +107,8 @@ pub struct DescribeClusterBroker {
     pub port: i32,
     /// Rack: `string 0+ null=0+ default=null`.
     pub rack: Option<String>,
+    /// IsFenced: `bool 2+`.
+    pub is_fenced: bool,
 }
 impl Body for DescribeClusterBroker {
     fn write(&self, version: i16, out: &mut Encoder) {
@@ -114,6 +116,11 @@ impl Body for DescribeClusterBroker {
         out.string(true, "DescribeClusterBroker.Host", &self.host);
         out.i32(self.port);
         out.opt_string(true, true, "DescribeClusterBroker.Rack", self.rack.as_deref());
+        if version >= 2 {
+            out.bool(self.is_fenced);
+        } else if self.is_fenced {
+            out.not_in_version("DescribeClusterBroker.IsFenced", version);
+        }
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -123,6 +130,7 @@ impl Body for DescribeClusterBroker {
             host: input.string(true, "Host"),
             port: input.i32(),
             rack: input.opt_string(true, true, "Rack"),
+            is_fenced: if version >= 2 { input.bool() } else { false },
         };
         input.skip_tags();
         input.enter(outer);
@@ -137,6 +145,9 @@ impl Sample for DescribeClusterBroker {
         this.host = sample::string(random);
         this.port = sample::bits(random) as i32;
         this.rack = sample::nullable(random, true, |random| sample::string(random));
+        if version >= 2 {
+            this.is_fenced = random() & 1 == 1;
+        }
         this
     }
 }

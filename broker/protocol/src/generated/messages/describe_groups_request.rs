@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `DescribeGroupsRequest` of `DescribeGroupsRequest`, versions 0–5.
+/// `DescribeGroupsRequest` of `DescribeGroupsRequest`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribeGroupsRequest {
     /// Groups: `[]string 0+`.
@@ -53,7 +53,7 @@ impl Sample for DescribeGroupsRequest {
 impl Message for DescribeGroupsRequest {
     const NAME: &'static str = "DescribeGroupsRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 5;
+    const MAX_VERSION: i16 = 6;
     const FIRST_FLEXIBLE: i16 = 5;
 }
 impl Request for DescribeGroupsRequest {

@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
 use bytes::Bytes;
-/// `DescribeGroupsResponse` of `DescribeGroupsResponse`, versions 0–5.
+/// `DescribeGroupsResponse` of `DescribeGroupsResponse`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribeGroupsResponse {
     /// ThrottleTimeMs: `int32 1+ ignorable`.
@@ -51,17 +51,19 @@ impl Sample for DescribeGroupsResponse {
 impl Message for DescribeGroupsResponse {
     const NAME: &'static str = "DescribeGroupsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 5;
+    const MAX_VERSION: i16 = 6;
     const FIRST_FLEXIBLE: i16 = 5;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `DescribedGroup` of `DescribeGroupsResponse`, versions 0–5.
+/// `DescribedGroup` of `DescribeGroupsResponse`, versions 0–6.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribedGroup {
     /// ErrorCode: `int16 0+`.
     pub error_code: i16,
+    /// ErrorMessage: `string 6+ null=6+ default=null`.
+    pub error_message: Option<String>,
     /// GroupId: `string 0+`.
     pub group_id: String,
     /// GroupState: `string 0+`.
@@ -79,6 +81,7 @@ impl Default for DescribedGroup {
     fn default() -> Self {
         DescribedGroup {
             error_code: 0,
+            error_message: None,
             group_id: Default::default(),
             group_state: Default::default(),
             protocol_type: Default::default(),
@@ -92,6 +95,11 @@ impl Body for DescribedGroup {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 5;
         out.error_code(self.error_code);
+        if version >= 6 {
+            out.opt_string(flexible, true, "DescribedGroup.ErrorMessage", self.error_message.as_deref());
+        } else if self.error_message.is_some() {
+            out.not_in_version("DescribedGroup.ErrorMessage", version);
+        }
         out.string(flexible, "DescribedGroup.GroupId", &self.group_id);
         out.string(flexible, "DescribedGroup.GroupState", &self.group_state);
         out.string(flexible, "DescribedGroup.ProtocolType", &self.protocol_type);
@@ -111,6 +119,7 @@ impl Body for DescribedGroup {
         let flexible = version >= 5;
         let this = DescribedGroup {
             error_code: input.i16(),
+            error_message: if version >= 6 { input.opt_string(flexible, true, "ErrorMessage") } else { None },
             group_id: input.string(flexible, "GroupId"),
             group_state: input.string(flexible, "GroupState"),
             protocol_type: input.string(flexible, "ProtocolType"),
@@ -130,6 +139,9 @@ impl Sample for DescribedGroup {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
         this.error_code = sample::bits(random) as i16;
+        if version >= 6 {
+            this.error_message = sample::nullable(random, true, |random| sample::string(random));
+        }
         this.group_id = sample::string(random);
         this.group_state = sample::string(random);
         this.protocol_type = sample::string(random);
@@ -141,7 +153,7 @@ impl Sample for DescribedGroup {
         this
     }
 }
-/// `DescribedGroupMember` of `DescribeGroupsResponse`, versions 0–5.
+/// `DescribedGroupMember` of `DescribeGroupsResponse`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribedGroupMember {
     /// MemberId: `string 0+`.

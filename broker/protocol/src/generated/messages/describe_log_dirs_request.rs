@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `DescribeLogDirsRequest` of `DescribeLogDirsRequest`, versions 0–4.
+/// `DescribeLogDirsRequest` of `DescribeLogDirsRequest`, versions 0–5.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeLogDirsRequest {
     /// Topics: `[]DescribableLogDirTopic 0+ null=0+`.
@@ -47,14 +47,14 @@ impl Sample for DescribeLogDirsRequest {
 impl Message for DescribeLogDirsRequest {
     const NAME: &'static str = "DescribeLogDirsRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 4;
+    const MAX_VERSION: i16 = 5;
     const FIRST_FLEXIBLE: i16 = 2;
 }
 impl Request for DescribeLogDirsRequest {
     const KEY: ApiKey = ApiKey::DESCRIBE_LOG_DIRS;
     type Response = super::describe_log_dirs_response::DescribeLogDirsResponse;
 }
-/// `DescribableLogDirTopic` of `DescribeLogDirsRequest`, versions 0–4.
+/// `DescribableLogDirTopic` of `DescribeLogDirsRequest`, versions 0–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribableLogDirTopic {
     /// Topic: `string 0+`.

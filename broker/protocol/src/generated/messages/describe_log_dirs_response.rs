@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `DescribeLogDirsResponse` of `DescribeLogDirsResponse`, versions 0–4.
+/// `DescribeLogDirsResponse` of `DescribeLogDirsResponse`, versions 0–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribeLogDirsResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -55,13 +55,13 @@ impl Sample for DescribeLogDirsResponse {
 impl Message for DescribeLogDirsResponse {
     const NAME: &'static str = "DescribeLogDirsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 4;
+    const MAX_VERSION: i16 = 5;
     const FIRST_FLEXIBLE: i16 = 2;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `DescribeLogDirsResult` of `DescribeLogDirsResponse`, versions 0–4.
+/// `DescribeLogDirsResult` of `DescribeLogDirsResponse`, versions 0–5.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DescribeLogDirsResult {
     /// ErrorCode: `int16 0+`.
@@ -74,6 +74,8 @@ pub struct DescribeLogDirsResult {
     pub total_bytes: i64,
     /// UsableBytes: `int64 4+ default=-1 ignorable`.
     pub usable_bytes: i64,
+    /// IsCordoned: `bool 5+ default=false ignorable`.
+    pub is_cordoned: bool,
 }
 impl Default for DescribeLogDirsResult {
     fn default() -> Self {
@@ -83,6 +85,7 @@ impl Default for DescribeLogDirsResult {
             topics: Default::default(),
             total_bytes: -1,
             usable_bytes: -1,
+            is_cordoned: false,
         }
     }
 }
@@ -98,6 +101,9 @@ impl Body for DescribeLogDirsResult {
         if version >= 4 {
             out.i64(self.usable_bytes);
         }
+        if version >= 5 {
+            out.bool(self.is_cordoned);
+        }
         if flexible {
             out.uvarint(0);
         }
@@ -111,6 +117,7 @@ impl Body for DescribeLogDirsResult {
             topics: input.structs(flexible, version, "Topics"),
             total_bytes: if version >= 4 { input.i64() } else { -1 },
             usable_bytes: if version >= 4 { input.i64() } else { -1 },
+            is_cordoned: if version >= 5 { input.bool() } else { false },
         };
         if flexible {
             input.skip_tags();
@@ -132,10 +139,13 @@ impl Sample for DescribeLogDirsResult {
         if version >= 4 {
             this.usable_bytes = sample::bits(random) as i64;
         }
+        if version >= 5 {
+            this.is_cordoned = random() & 1 == 1;
+        }
         this
     }
 }
-/// `DescribeLogDirsTopic` of `DescribeLogDirsResponse`, versions 0–4.
+/// `DescribeLogDirsTopic` of `DescribeLogDirsResponse`, versions 0–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribeLogDirsTopic {
     /// Name: `string 0+`.
@@ -175,7 +185,7 @@ impl Sample for DescribeLogDirsTopic {
         this
     }
 }
-/// `DescribeLogDirsPartition` of `DescribeLogDirsResponse`, versions 0–4.
+/// `DescribeLogDirsPartition` of `DescribeLogDirsResponse`, versions 0–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct DescribeLogDirsPartition {
     /// PartitionIndex: `int32 0+`.

@@ -5,7 +5,7 @@ use crate::api::ApiKey;
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, LazyArray, Message, Request};
-/// `FetchRequest` of `FetchRequest`, versions 0–17.
+/// `FetchRequest` of `FetchRequest`, versions 0–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchRequest {
     /// ClusterId: `string 12+ null=12+ tag=0 default=null ignorable`.
@@ -179,14 +179,14 @@ impl Sample for FetchRequest {
 impl Message for FetchRequest {
     const NAME: &'static str = "FetchRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 17;
+    const MAX_VERSION: i16 = 18;
     const FIRST_FLEXIBLE: i16 = 12;
 }
 impl Request for FetchRequest {
     const KEY: ApiKey = ApiKey::FETCH;
     type Response = super::fetch_response::FetchResponse;
 }
-/// `ReplicaState` of `FetchRequest`, versions 15–17.
+/// `ReplicaState` of `FetchRequest`, versions 15–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReplicaState {
     /// ReplicaId: `int32 15+ default=-1`.
@@ -222,7 +222,7 @@ impl Sample for ReplicaState {
         this
     }
 }
-/// `FetchTopic` of `FetchRequest`, versions 0–17.
+/// `FetchTopic` of `FetchRequest`, versions 0–18.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct FetchTopic {
     /// Topic: `string 0-12 ignorable`.
@@ -275,7 +275,7 @@ impl Sample for FetchTopic {
         this
     }
 }
-/// `FetchPartition` of `FetchRequest`, versions 0–17.
+/// `FetchPartition` of `FetchRequest`, versions 0–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FetchPartition {
     /// Partition: `int32 0+`.
@@ -292,6 +292,8 @@ pub struct FetchPartition {
     pub partition_max_bytes: i32,
     /// ReplicaDirectoryId: `uuid 17+ tag=0 ignorable`.
     pub replica_directory_id: Uuid,
+    /// HighWatermark: `int64 18+ tag=1 default=9223372036854775807 ignorable`.
+    pub high_watermark: i64,
 }
 impl Default for FetchPartition {
     fn default() -> Self {
@@ -303,6 +305,7 @@ impl Default for FetchPartition {
             log_start_offset: -1,
             partition_max_bytes: 0,
             replica_directory_id: Default::default(),
+            high_watermark: 9223372036854775807,
         }
     }
 }
@@ -325,11 +328,18 @@ impl Body for FetchPartition {
         out.i32(self.partition_max_bytes);
         let has_replica_directory_id = self.replica_directory_id != Uuid::ZERO;
         let has_replica_directory_id = has_replica_directory_id && version >= 17;
+        let has_high_watermark = self.high_watermark != 9223372036854775807;
+        let has_high_watermark = has_high_watermark && version >= 18;
         if flexible {
-            out.uvarint(u32::from(has_replica_directory_id));
+            out.uvarint(u32::from(has_replica_directory_id) + u32::from(has_high_watermark));
             if has_replica_directory_id {
                 let start = out.tag(0);
                 out.uuid(self.replica_directory_id);
+                out.tag_end(start);
+            }
+            if has_high_watermark {
+                let start = out.tag(1);
+                out.i64(self.high_watermark);
                 out.tag_end(start);
             }
         }
@@ -345,6 +355,7 @@ impl Body for FetchPartition {
             log_start_offset: if version >= 5 { input.i64() } else { -1 },
             partition_max_bytes: input.i32(),
             replica_directory_id: Default::default(),
+            high_watermark: 9223372036854775807,
         };
         if flexible {
             for _ in 0..input.tag_count() {
@@ -352,6 +363,8 @@ impl Body for FetchPartition {
                 match tag {
                     0 if version >= 17 => this.replica_directory_id = input.uuid(),
                     0 => input.tag_not_in_version(0, version),
+                    1 if version >= 18 => this.high_watermark = input.i64(),
+                    1 => input.tag_not_in_version(1, version),
                     _ => input.tag_skip(end),
                 }
                 input.tag_end(end);
@@ -380,10 +393,13 @@ impl Sample for FetchPartition {
         if version >= 17 {
             this.replica_directory_id = sample::uuid(random);
         }
+        if version >= 18 {
+            this.high_watermark = sample::bits(random) as i64;
+        }
         this
     }
 }
-/// `ForgottenTopic` of `FetchRequest`, versions 7–17.
+/// `ForgottenTopic` of `FetchRequest`, versions 7–18.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ForgottenTopic {
     /// Topic: `string 7-12 ignorable`.

@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, LazyArray, Message, Records};
-/// `FetchResponse` of `FetchResponse`, versions 0–17.
+/// `FetchResponse` of `FetchResponse`, versions 0–18.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct FetchResponse {
     /// ThrottleTimeMs: `int32 1+ ignorable`.
@@ -95,13 +95,13 @@ impl Sample for FetchResponse {
 impl Message for FetchResponse {
     const NAME: &'static str = "FetchResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 17;
+    const MAX_VERSION: i16 = 18;
     const FIRST_FLEXIBLE: i16 = 12;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `FetchableTopicResponse` of `FetchResponse`, versions 0–17.
+/// `FetchableTopicResponse` of `FetchResponse`, versions 0–18.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct FetchableTopicResponse {
     /// Topic: `string 0-12 ignorable`.
@@ -154,7 +154,7 @@ impl Sample for FetchableTopicResponse {
         this
     }
 }
-/// `PartitionData` of `FetchResponse`, versions 0–17.
+/// `PartitionData` of `FetchResponse`, versions 0–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionData {
     /// PartitionIndex: `int32 0+`.
@@ -325,7 +325,7 @@ impl Sample for PartitionData {
         this
     }
 }
-/// `EpochEndOffset` of `FetchResponse`, versions 12–17.
+/// `EpochEndOffset` of `FetchResponse`, versions 12–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct EpochEndOffset {
     /// Epoch: `int32 12+ default=-1`.
@@ -361,7 +361,7 @@ impl Sample for EpochEndOffset {
         this
     }
 }
-/// `LeaderIdAndEpoch` of `FetchResponse`, versions 12–17.
+/// `LeaderIdAndEpoch` of `FetchResponse`, versions 12–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LeaderIdAndEpoch {
     /// LeaderId: `int32 12+ default=-1`.
@@ -397,7 +397,7 @@ impl Sample for LeaderIdAndEpoch {
         this
     }
 }
-/// `SnapshotId` of `FetchResponse`, versions 12–17.
+/// `SnapshotId` of `FetchResponse`, versions 12–18.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SnapshotId {
     /// EndOffset: `int64 0+ default=-1`.
@@ -433,7 +433,7 @@ impl Sample for SnapshotId {
         this
     }
 }
-/// `AbortedTransaction` of `FetchResponse`, versions 4–17.
+/// `AbortedTransaction` of `FetchResponse`, versions 4–18.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct AbortedTransaction {
     /// ProducerId: `int64 4+`.
@@ -470,7 +470,7 @@ impl Sample for AbortedTransaction {
         this
     }
 }
-/// `NodeEndpoint` of `FetchResponse`, versions 16–17.
+/// `NodeEndpoint` of `FetchResponse`, versions 16–18.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct NodeEndpoint {
     /// NodeId: `int32 16+`.

@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `ListOffsetsRequest` of `ListOffsetsRequest`, versions 0–9.
+/// `ListOffsetsRequest` of `ListOffsetsRequest`, versions 0–11.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ListOffsetsRequest {
     /// ReplicaId: `int32 0+`.
@@ -13,6 +13,8 @@ pub struct ListOffsetsRequest {
     pub isolation_level: i8,
     /// Topics: `[]ListOffsetsTopic 0+`.
     pub topics: Vec<ListOffsetsTopic>,
+    /// TimeoutMs: `int32 10+ ignorable`.
+    pub timeout_ms: i32,
 }
 impl Body for ListOffsetsRequest {
     fn write(&self, version: i16, out: &mut Encoder) {
@@ -24,6 +26,9 @@ impl Body for ListOffsetsRequest {
             out.not_in_version("ListOffsetsRequest.IsolationLevel", version);
         }
         out.structs(flexible, version, "ListOffsetsRequest.Topics", &self.topics);
+        if version >= 10 {
+            out.i32(self.timeout_ms);
+        }
         if flexible {
             out.uvarint(0);
         }
@@ -35,6 +40,7 @@ impl Body for ListOffsetsRequest {
             replica_id: input.i32(),
             isolation_level: if version >= 2 { input.i8() } else { 0 },
             topics: input.structs(flexible, version, "Topics"),
+            timeout_ms: if version >= 10 { input.i32() } else { 0 },
         };
         if flexible {
             input.skip_tags();
@@ -52,20 +58,23 @@ impl Sample for ListOffsetsRequest {
             this.isolation_level = sample::bits(random) as i8;
         }
         this.topics = sample::vec(random, |random| ListOffsetsTopic::sample(version, random));
+        if version >= 10 {
+            this.timeout_ms = sample::bits(random) as i32;
+        }
         this
     }
 }
 impl Message for ListOffsetsRequest {
     const NAME: &'static str = "ListOffsetsRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 9;
+    const MAX_VERSION: i16 = 11;
     const FIRST_FLEXIBLE: i16 = 6;
 }
 impl Request for ListOffsetsRequest {
     const KEY: ApiKey = ApiKey::LIST_OFFSETS;
     type Response = super::list_offsets_response::ListOffsetsResponse;
 }
-/// `ListOffsetsTopic` of `ListOffsetsRequest`, versions 0–9.
+/// `ListOffsetsTopic` of `ListOffsetsRequest`, versions 0–11.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ListOffsetsTopic {
     /// Name: `string 0+`.
@@ -105,7 +114,7 @@ impl Sample for ListOffsetsTopic {
         this
     }
 }
-/// `ListOffsetsPartition` of `ListOffsetsRequest`, versions 0–9.
+/// `ListOffsetsPartition` of `ListOffsetsRequest`, versions 0–11.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListOffsetsPartition {
     /// PartitionIndex: `int32 0+`.

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `ListOffsetsResponse` of `ListOffsetsResponse`, versions 0–9.
+/// `ListOffsetsResponse` of `ListOffsetsResponse`, versions 0–11.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ListOffsetsResponse {
     /// ThrottleTimeMs: `int32 2+ ignorable`.
@@ -50,13 +50,13 @@ impl Sample for ListOffsetsResponse {
 impl Message for ListOffsetsResponse {
     const NAME: &'static str = "ListOffsetsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 9;
+    const MAX_VERSION: i16 = 11;
     const FIRST_FLEXIBLE: i16 = 6;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `ListOffsetsTopicResponse` of `ListOffsetsResponse`, versions 0–9.
+/// `ListOffsetsTopicResponse` of `ListOffsetsResponse`, versions 0–11.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ListOffsetsTopicResponse {
     /// Name: `string 0+`.
@@ -96,7 +96,7 @@ impl Sample for ListOffsetsTopicResponse {
         this
     }
 }
-/// `ListOffsetsPartitionResponse` of `ListOffsetsResponse`, versions 0–9.
+/// `ListOffsetsPartitionResponse` of `ListOffsetsResponse`, versions 0–11.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListOffsetsPartitionResponse {
     /// PartitionIndex: `int32 0+`.

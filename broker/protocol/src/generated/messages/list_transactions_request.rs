@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `ListTransactionsRequest` of `ListTransactionsRequest`, versions 0–1.
+/// `ListTransactionsRequest` of `ListTransactionsRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ListTransactionsRequest {
     /// StateFilters: `[]string 0+`.
@@ -13,6 +13,8 @@ pub struct ListTransactionsRequest {
     pub producer_id_filters: Vec<i64>,
     /// DurationFilter: `int64 1+ default=-1`.
     pub duration_filter: i64,
+    /// TransactionalIdPattern: `string 2+ null=2+ default=null`.
+    pub transactional_id_pattern: Option<String>,
 }
 impl Default for ListTransactionsRequest {
     fn default() -> Self {
@@ -20,6 +22,7 @@ impl Default for ListTransactionsRequest {
             state_filters: Default::default(),
             producer_id_filters: Default::default(),
             duration_filter: -1,
+            transactional_id_pattern: None,
         }
     }
 }
@@ -32,6 +35,16 @@ impl Body for ListTransactionsRequest {
         } else if self.duration_filter != -1 {
             out.not_in_version("ListTransactionsRequest.DurationFilter", version);
         }
+        if version >= 2 {
+            out.opt_string(
+                true,
+                true,
+                "ListTransactionsRequest.TransactionalIdPattern",
+                self.transactional_id_pattern.as_deref(),
+            );
+        } else if self.transactional_id_pattern.is_some() {
+            out.not_in_version("ListTransactionsRequest.TransactionalIdPattern", version);
+        }
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -40,6 +53,11 @@ impl Body for ListTransactionsRequest {
             state_filters: input.strings(true, "StateFilters"),
             producer_id_filters: input.array(true, "ProducerIdFilters", Decoder::i64),
             duration_filter: if version >= 1 { input.i64() } else { -1 },
+            transactional_id_pattern: if version >= 2 {
+                input.opt_string(true, true, "TransactionalIdPattern")
+            } else {
+                None
+            },
         };
         input.skip_tags();
         input.enter(outer);
@@ -55,13 +73,16 @@ impl Sample for ListTransactionsRequest {
         if version >= 1 {
             this.duration_filter = sample::bits(random) as i64;
         }
+        if version >= 2 {
+            this.transactional_id_pattern = sample::nullable(random, true, |random| sample::string(random));
+        }
         this
     }
 }
 impl Message for ListTransactionsRequest {
     const NAME: &'static str = "ListTransactionsRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for ListTransactionsRequest {

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `ListTransactionsResponse` of `ListTransactionsResponse`, versions 0–1.
+/// `ListTransactionsResponse` of `ListTransactionsResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ListTransactionsResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -50,13 +50,13 @@ impl Sample for ListTransactionsResponse {
 impl Message for ListTransactionsResponse {
     const NAME: &'static str = "ListTransactionsResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `TransactionState` of `ListTransactionsResponse`, versions 0–1.
+/// `TransactionState` of `ListTransactionsResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TransactionState {
     /// TransactionalId: `string 0+`.

@@ -5,7 +5,7 @@ use crate::api::ApiKey;
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, LazyArray, Message, Request};
-/// `MetadataRequest` of `MetadataRequest`, versions 0–12.
+/// `MetadataRequest` of `MetadataRequest`, versions 0–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataRequest {
     /// Topics: `[]MetadataRequestTopic 0+ null=1+ lazy`.
@@ -88,14 +88,14 @@ impl Sample for MetadataRequest {
 impl Message for MetadataRequest {
     const NAME: &'static str = "MetadataRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 12;
+    const MAX_VERSION: i16 = 13;
     const FIRST_FLEXIBLE: i16 = 9;
 }
 impl Request for MetadataRequest {
     const KEY: ApiKey = ApiKey::METADATA;
     type Response = super::metadata_response::MetadataResponse;
 }
-/// `MetadataRequestTopic` of `MetadataRequest`, versions 0–12.
+/// `MetadataRequestTopic` of `MetadataRequest`, versions 0–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataRequestTopic {
     /// TopicId: `uuid 10+ ignorable`.

@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `MetadataResponse` of `MetadataResponse`, versions 0–12.
+/// `MetadataResponse` of `MetadataResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataResponse {
     /// ThrottleTimeMs: `int32 3+ ignorable`.
@@ -19,6 +19,8 @@ pub struct MetadataResponse {
     pub topics: Vec<MetadataResponseTopic>,
     /// ClusterAuthorizedOperations: `int32 8-10 default=-2147483648`.
     pub cluster_authorized_operations: i32,
+    /// ErrorCode: `int16 13+ ignorable`.
+    pub error_code: i16,
 }
 impl Default for MetadataResponse {
     fn default() -> Self {
@@ -29,6 +31,7 @@ impl Default for MetadataResponse {
             controller_id: -1,
             topics: Default::default(),
             cluster_authorized_operations: -2147483648,
+            error_code: 0,
         }
     }
 }
@@ -51,6 +54,9 @@ impl Body for MetadataResponse {
         } else if self.cluster_authorized_operations != -2147483648 {
             out.not_in_version("MetadataResponse.ClusterAuthorizedOperations", version);
         }
+        if version >= 13 {
+            out.error_code(self.error_code);
+        }
         if flexible {
             out.uvarint(0);
         }
@@ -65,6 +71,7 @@ impl Body for MetadataResponse {
             controller_id: if version >= 1 { input.i32() } else { -1 },
             topics: input.structs(flexible, version, "Topics"),
             cluster_authorized_operations: if (8..=10).contains(&version) { input.i32() } else { -2147483648 },
+            error_code: if version >= 13 { input.i16() } else { 0 },
         };
         if flexible {
             input.skip_tags();
@@ -91,19 +98,22 @@ impl Sample for MetadataResponse {
         if (8..=10).contains(&version) {
             this.cluster_authorized_operations = sample::bits(random) as i32;
         }
+        if version >= 13 {
+            this.error_code = sample::bits(random) as i16;
+        }
         this
     }
 }
 impl Message for MetadataResponse {
     const NAME: &'static str = "MetadataResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 12;
+    const MAX_VERSION: i16 = 13;
     const FIRST_FLEXIBLE: i16 = 9;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `MetadataResponseBroker` of `MetadataResponse`, versions 0–12.
+/// `MetadataResponseBroker` of `MetadataResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct MetadataResponseBroker {
     /// NodeId: `int32 0+`.
@@ -157,7 +167,7 @@ impl Sample for MetadataResponseBroker {
         this
     }
 }
-/// `MetadataResponseTopic` of `MetadataResponse`, versions 0–12.
+/// `MetadataResponseTopic` of `MetadataResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataResponseTopic {
     /// ErrorCode: `int16 0+`.
@@ -243,7 +253,7 @@ impl Sample for MetadataResponseTopic {
         this
     }
 }
-/// `MetadataResponsePartition` of `MetadataResponse`, versions 0–12.
+/// `MetadataResponsePartition` of `MetadataResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct MetadataResponsePartition {
     /// ErrorCode: `int16 0+`.

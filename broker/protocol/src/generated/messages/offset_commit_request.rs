@@ -3,8 +3,9 @@
 use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, LazyArray, Message, Request};
-/// `OffsetCommitRequest` of `OffsetCommitRequest`, versions 0–9.
+/// `OffsetCommitRequest` of `OffsetCommitRequest`, versions 0–10.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetCommitRequest {
     /// GroupId: `string 0+`.
@@ -97,25 +98,32 @@ impl Sample for OffsetCommitRequest {
 impl Message for OffsetCommitRequest {
     const NAME: &'static str = "OffsetCommitRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 9;
+    const MAX_VERSION: i16 = 10;
     const FIRST_FLEXIBLE: i16 = 8;
 }
 impl Request for OffsetCommitRequest {
     const KEY: ApiKey = ApiKey::OFFSET_COMMIT;
     type Response = super::offset_commit_response::OffsetCommitResponse;
 }
-/// `OffsetCommitRequestTopic` of `OffsetCommitRequest`, versions 0–9.
+/// `OffsetCommitRequestTopic` of `OffsetCommitRequest`, versions 0–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetCommitRequestTopic {
-    /// Name: `string 0+`.
+    /// Name: `string 0-9 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 10+ ignorable`.
+    pub topic_id: Uuid,
     /// Partitions: `[]OffsetCommitRequestPartition 0+`.
     pub partitions: Vec<OffsetCommitRequestPartition>,
 }
 impl Body for OffsetCommitRequestTopic {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 8;
-        out.string(flexible, "OffsetCommitRequestTopic.Name", &self.name);
+        if version <= 9 {
+            out.string(flexible, "OffsetCommitRequestTopic.Name", &self.name);
+        }
+        if version >= 10 {
+            out.uuid(self.topic_id);
+        }
         out.structs(flexible, version, "OffsetCommitRequestTopic.Partitions", &self.partitions);
         if flexible {
             out.uvarint(0);
@@ -125,7 +133,8 @@ impl Body for OffsetCommitRequestTopic {
         let outer = input.enter("OffsetCommitRequestTopic");
         let flexible = version >= 8;
         let this = OffsetCommitRequestTopic {
-            name: input.string(flexible, "Name"),
+            name: if version <= 9 { input.string(flexible, "Name") } else { Default::default() },
+            topic_id: if version >= 10 { input.uuid() } else { Default::default() },
             partitions: input.structs(flexible, version, "Partitions"),
         };
         if flexible {
@@ -139,12 +148,17 @@ impl Body for OffsetCommitRequestTopic {
 impl Sample for OffsetCommitRequestTopic {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 9 {
+            this.name = sample::string(random);
+        }
+        if version >= 10 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partitions = sample::vec(random, |random| OffsetCommitRequestPartition::sample(version, random));
         this
     }
 }
-/// `OffsetCommitRequestPartition` of `OffsetCommitRequest`, versions 0–9.
+/// `OffsetCommitRequestPartition` of `OffsetCommitRequest`, versions 0–10.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetCommitRequestPartition {
     /// PartitionIndex: `int32 0+`.

@@ -2,8 +2,9 @@
 
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `OffsetCommitResponse` of `OffsetCommitResponse`, versions 0–9.
+/// `OffsetCommitResponse` of `OffsetCommitResponse`, versions 0–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetCommitResponse {
     /// ThrottleTimeMs: `int32 3+ ignorable`.
@@ -50,24 +51,31 @@ impl Sample for OffsetCommitResponse {
 impl Message for OffsetCommitResponse {
     const NAME: &'static str = "OffsetCommitResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 9;
+    const MAX_VERSION: i16 = 10;
     const FIRST_FLEXIBLE: i16 = 8;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `OffsetCommitResponseTopic` of `OffsetCommitResponse`, versions 0–9.
+/// `OffsetCommitResponseTopic` of `OffsetCommitResponse`, versions 0–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetCommitResponseTopic {
-    /// Name: `string 0+`.
+    /// Name: `string 0-9 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 10+ ignorable`.
+    pub topic_id: Uuid,
     /// Partitions: `[]OffsetCommitResponsePartition 0+`.
     pub partitions: Vec<OffsetCommitResponsePartition>,
 }
 impl Body for OffsetCommitResponseTopic {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 8;
-        out.string(flexible, "OffsetCommitResponseTopic.Name", &self.name);
+        if version <= 9 {
+            out.string(flexible, "OffsetCommitResponseTopic.Name", &self.name);
+        }
+        if version >= 10 {
+            out.uuid(self.topic_id);
+        }
         out.structs(flexible, version, "OffsetCommitResponseTopic.Partitions", &self.partitions);
         if flexible {
             out.uvarint(0);
@@ -77,7 +85,8 @@ impl Body for OffsetCommitResponseTopic {
         let outer = input.enter("OffsetCommitResponseTopic");
         let flexible = version >= 8;
         let this = OffsetCommitResponseTopic {
-            name: input.string(flexible, "Name"),
+            name: if version <= 9 { input.string(flexible, "Name") } else { Default::default() },
+            topic_id: if version >= 10 { input.uuid() } else { Default::default() },
             partitions: input.structs(flexible, version, "Partitions"),
         };
         if flexible {
@@ -91,12 +100,17 @@ impl Body for OffsetCommitResponseTopic {
 impl Sample for OffsetCommitResponseTopic {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 9 {
+            this.name = sample::string(random);
+        }
+        if version >= 10 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partitions = sample::vec(random, |random| OffsetCommitResponsePartition::sample(version, random));
         this
     }
 }
-/// `OffsetCommitResponsePartition` of `OffsetCommitResponse`, versions 0–9.
+/// `OffsetCommitResponsePartition` of `OffsetCommitResponse`, versions 0–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetCommitResponsePartition {
     /// PartitionIndex: `int32 0+`.

@@ -3,8 +3,9 @@
 use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, LazyArray, Message, Request};
-/// `OffsetFetchRequest` of `OffsetFetchRequest`, versions 0–9.
+/// `OffsetFetchRequest` of `OffsetFetchRequest`, versions 0–10.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetFetchRequest {
     /// GroupId: `string 0-7`.
@@ -103,7 +104,7 @@ impl Sample for OffsetFetchRequest {
 impl Message for OffsetFetchRequest {
     const NAME: &'static str = "OffsetFetchRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 9;
+    const MAX_VERSION: i16 = 10;
     const FIRST_FLEXIBLE: i16 = 6;
 }
 impl Request for OffsetFetchRequest {
@@ -150,7 +151,7 @@ impl Sample for OffsetFetchRequestTopic {
         this
     }
 }
-/// `OffsetFetchRequestGroup` of `OffsetFetchRequest`, versions 8–9.
+/// `OffsetFetchRequestGroup` of `OffsetFetchRequest`, versions 8–10.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetFetchRequestGroup {
     /// GroupId: `string 8+`.
@@ -214,24 +215,32 @@ impl Sample for OffsetFetchRequestGroup {
         this
     }
 }
-/// `OffsetFetchRequestTopics` of `OffsetFetchRequest`, versions 8–9.
+/// `OffsetFetchRequestTopics` of `OffsetFetchRequest`, versions 8–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetFetchRequestTopics {
-    /// Name: `string 8+`.
+    /// Name: `string 8-9 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 10+ ignorable`.
+    pub topic_id: Uuid,
     /// PartitionIndexes: `[]int32 8+`.
     pub partition_indexes: Vec<i32>,
 }
 impl Body for OffsetFetchRequestTopics {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.string(true, "OffsetFetchRequestTopics.Name", &self.name);
+        if version <= 9 {
+            out.string(true, "OffsetFetchRequestTopics.Name", &self.name);
+        }
+        if version >= 10 {
+            out.uuid(self.topic_id);
+        }
         out.array(true, "OffsetFetchRequestTopics.PartitionIndexes", &self.partition_indexes, Encoder::i32);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("OffsetFetchRequestTopics");
         let this = OffsetFetchRequestTopics {
-            name: input.string(true, "Name"),
+            name: if version <= 9 { input.string(true, "Name") } else { Default::default() },
+            topic_id: if version >= 10 { input.uuid() } else { Default::default() },
             partition_indexes: input.array(true, "PartitionIndexes", Decoder::i32),
         };
         input.skip_tags();
@@ -243,7 +252,12 @@ impl Body for OffsetFetchRequestTopics {
 impl Sample for OffsetFetchRequestTopics {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 9 {
+            this.name = sample::string(random);
+        }
+        if version >= 10 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partition_indexes = sample::vec(random, |random| sample::bits(random) as i32);
         this
     }

@@ -2,8 +2,9 @@
 
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `OffsetFetchResponse` of `OffsetFetchResponse`, versions 0–9.
+/// `OffsetFetchResponse` of `OffsetFetchResponse`, versions 0–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetFetchResponse {
     /// ThrottleTimeMs: `int32 3+ ignorable`.
@@ -76,7 +77,7 @@ impl Sample for OffsetFetchResponse {
 impl Message for OffsetFetchResponse {
     const NAME: &'static str = "OffsetFetchResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 9;
+    const MAX_VERSION: i16 = 10;
     const FIRST_FLEXIBLE: i16 = 6;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
@@ -192,7 +193,7 @@ impl Sample for OffsetFetchResponsePartition {
         this
     }
 }
-/// `OffsetFetchResponseGroup` of `OffsetFetchResponse`, versions 8–9.
+/// `OffsetFetchResponseGroup` of `OffsetFetchResponse`, versions 8–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetFetchResponseGroup {
     /// GroupId: `string 8+`.
@@ -231,24 +232,32 @@ impl Sample for OffsetFetchResponseGroup {
         this
     }
 }
-/// `OffsetFetchResponseTopics` of `OffsetFetchResponse`, versions 8–9.
+/// `OffsetFetchResponseTopics` of `OffsetFetchResponse`, versions 8–10.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct OffsetFetchResponseTopics {
-    /// Name: `string 8+`.
+    /// Name: `string 8-9 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 10+ ignorable`.
+    pub topic_id: Uuid,
     /// Partitions: `[]OffsetFetchResponsePartitions 8+`.
     pub partitions: Vec<OffsetFetchResponsePartitions>,
 }
 impl Body for OffsetFetchResponseTopics {
     fn write(&self, version: i16, out: &mut Encoder) {
-        out.string(true, "OffsetFetchResponseTopics.Name", &self.name);
+        if version <= 9 {
+            out.string(true, "OffsetFetchResponseTopics.Name", &self.name);
+        }
+        if version >= 10 {
+            out.uuid(self.topic_id);
+        }
         out.structs(true, version, "OffsetFetchResponseTopics.Partitions", &self.partitions);
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("OffsetFetchResponseTopics");
         let this = OffsetFetchResponseTopics {
-            name: input.string(true, "Name"),
+            name: if version <= 9 { input.string(true, "Name") } else { Default::default() },
+            topic_id: if version >= 10 { input.uuid() } else { Default::default() },
             partitions: input.structs(true, version, "Partitions"),
         };
         input.skip_tags();
@@ -260,12 +269,17 @@ impl Body for OffsetFetchResponseTopics {
 impl Sample for OffsetFetchResponseTopics {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 9 {
+            this.name = sample::string(random);
+        }
+        if version >= 10 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partitions = sample::vec(random, |random| OffsetFetchResponsePartitions::sample(version, random));
         this
     }
 }
-/// `OffsetFetchResponsePartitions` of `OffsetFetchResponse`, versions 8–9.
+/// `OffsetFetchResponsePartitions` of `OffsetFetchResponse`, versions 8–10.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OffsetFetchResponsePartitions {
     /// PartitionIndex: `int32 8+`.

@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `UpdateFeaturesRequest` of `UpdateFeaturesRequest`, versions 0–1.
+/// `UpdateFeaturesRequest` of `UpdateFeaturesRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UpdateFeaturesRequest {
     /// timeoutMs: `int32 0+ default=60000`.
@@ -57,14 +57,14 @@ impl Sample for UpdateFeaturesRequest {
 impl Message for UpdateFeaturesRequest {
     const NAME: &'static str = "UpdateFeaturesRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for UpdateFeaturesRequest {
     const KEY: ApiKey = ApiKey::UPDATE_FEATURES;
     type Response = super::update_features_response::UpdateFeaturesResponse;
 }
-/// `FeatureUpdateKey` of `UpdateFeaturesRequest`, versions 0–1.
+/// `FeatureUpdateKey` of `UpdateFeaturesRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FeatureUpdateKey {
     /// Feature: `string 0+`.

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `UpdateFeaturesResponse` of `UpdateFeaturesResponse`, versions 0–1.
+/// `UpdateFeaturesResponse` of `UpdateFeaturesResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct UpdateFeaturesResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -12,7 +12,7 @@ pub struct UpdateFeaturesResponse {
     pub error_code: i16,
     /// ErrorMessage: `string 0+ null=0+`.
     pub error_message: Option<String>,
-    /// Results: `[]UpdatableFeatureResult 0+`.
+    /// Results: `[]UpdatableFeatureResult 0-1 ignorable`.
     pub results: Vec<UpdatableFeatureResult>,
 }
 impl Default for UpdateFeaturesResponse {
@@ -30,7 +30,9 @@ impl Body for UpdateFeaturesResponse {
         out.i32(self.throttle_time_ms);
         out.error_code(self.error_code);
         out.opt_string(true, true, "UpdateFeaturesResponse.ErrorMessage", self.error_message.as_deref());
-        out.structs(true, version, "UpdateFeaturesResponse.Results", &self.results);
+        if version <= 1 {
+            out.structs(true, version, "UpdateFeaturesResponse.Results", &self.results);
+        }
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -39,7 +41,7 @@ impl Body for UpdateFeaturesResponse {
             throttle_time_ms: input.i32(),
             error_code: input.i16(),
             error_message: input.opt_string(true, true, "ErrorMessage"),
-            results: input.structs(true, version, "Results"),
+            results: if version <= 1 { input.structs(true, version, "Results") } else { Default::default() },
         };
         input.skip_tags();
         input.enter(outer);
@@ -53,14 +55,16 @@ impl Sample for UpdateFeaturesResponse {
         this.throttle_time_ms = sample::bits(random) as i32;
         this.error_code = sample::bits(random) as i16;
         this.error_message = sample::nullable(random, true, |random| sample::string(random));
-        this.results = sample::vec(random, |random| UpdatableFeatureResult::sample(version, random));
+        if version <= 1 {
+            this.results = sample::vec(random, |random| UpdatableFeatureResult::sample(version, random));
+        }
         this
     }
 }
 impl Message for UpdateFeaturesResponse {
     const NAME: &'static str = "UpdateFeaturesResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)

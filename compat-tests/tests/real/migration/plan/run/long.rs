@@ -155,3 +155,33 @@ fn brokers_of_a_rack_restart_together_unless_they_share_a_partition() {
     assert_eq!([1, 2, 3, 4].map(|id| cluster.starts(id)), [2; 4]);
     assert_nothing_is_lost(&cluster, load);
 }
+
+#[test]
+fn the_upgrade_of_the_features_does_not_lower_min_insync_replicas() {
+    let change = |config: kedge_real_parts::KafkaConfig| config.with("min.insync.replicas", 2);
+    let brokers = apache_cluster::Brokers { change, ..apache_cluster::Brokers::new(ClassPath::Kafka3_9_2, 3) };
+    let (cluster, _zookeeper) = brokers.start_and_plan(kedge_real_parts::ZooKeeperVersion::V3_9_5, &[3001], "");
+    let run = |exit_code, text| cluster.run(&format!("--accept-downtime {APPROVE_ALL}"), exit_code, text);
+    // The controller's file may have any value, and Apache Kafka would store that one.
+    cluster.append("plan/controller-3001.properties", "min.insync.replicas=1");
+    cluster.run("--accept-downtime --approve other-brokers,kraft-brokers,finalize", 5, "--approve upgrade-features");
+
+    cluster.tool("configs --alter --broker 2 --add-config min.insync.replicas=3").success().unwrap();
+    let is_set = || cluster.tool("configs --describe --broker 2").stdout.contains("min.insync.replicas=3");
+    wait_for("the value on broker 2", is_set);
+    cluster.run(
+        &format!("--accept-downtime {APPROVE_ALL} --wait-timeout 10"),
+        3,
+        "is 2 on broker 1, 3, and 3 on broker 2",
+    );
+    assert!(cluster.tool("features describe").stdout.contains("FinalizedVersionLevel: 3.9-IV0"));
+    cluster.tool("configs --alter --broker 2 --delete-config min.insync.replicas").success().unwrap();
+
+    run(0, "The migration is complete");
+    let is_enabled = |line: &str| line.contains("eligible.leader") && line.contains("FinalizedVersionLevel: 1");
+    assert!(cluster.tool("features describe").stdout.lines().any(is_enabled));
+    for id in 1..=3 {
+        let configs = cluster.tool(&format!("configs --describe --all --broker {id}")).stdout;
+        assert!(configs.contains("  min.insync.replicas=2 "), "{configs}");
+    }
+}

@@ -1,4 +1,4 @@
-//! The regular expression of a subscription: RE2/J's syntax, matched against whole topic names, which are ASCII.
+//! A client's regular expression for topics or transactional IDs: RE2/J's syntax, matched against the bytes of a whole name.
 //!
 //! The work for each character is bounded. A small expression runs as a
 //! lazy DFA, which at worst visits each of its NFA states. A large one, such as a list of names, is accepted only if its full DFA is small.
@@ -18,14 +18,17 @@ const LAZY_STATES_MAX: usize = 2_048;
 const TOO_LARGE: &str = "the regular expression needs more than 1 MiB of memory";
 
 /// A compiled expression.
-pub(crate) enum TopicRegex {
+#[derive(Debug)]
+pub enum NameRegex {
+    /// A small expression.
     Lazy(Box<hybrid::dfa::DFA>, Box<hybrid::dfa::Cache>),
+    /// A large one.
     Full(Box<dense::DFA<Vec<u32>>>),
 }
 
-impl TopicRegex {
+impl NameRegex {
     /// The error is one line for the client.
-    pub(crate) fn new(pattern: &str) -> Result<TopicRegex, String> {
+    pub fn new(pattern: &str) -> Result<NameRegex, String> {
         let pattern = translate(pattern);
         let ascii = syntax::Config::new().unicode(false).utf8(false).octal(true);
         let limit = Some(MEMORY_BYTES_MAX);
@@ -42,21 +45,21 @@ impl TopicRegex {
         if nfa.states().len() <= LAZY_STATES_MAX {
             let dfa = hybrid::dfa::Builder::new().build_from_nfa(nfa).map_err(|_| TOO_LARGE)?;
             let cache = dfa.create_cache();
-            return Ok(TopicRegex::Lazy(Box::new(dfa), Box::new(cache)));
+            return Ok(NameRegex::Lazy(Box::new(dfa), Box::new(cache)));
         }
         let config =
             dense::Config::new().start_kind(StartKind::Anchored).dfa_size_limit(limit).determinize_size_limit(limit);
         let dfa = dense::Builder::new().configure(config).build_from_nfa(&nfa).map_err(|_| TOO_LARGE)?;
-        Ok(TopicRegex::Full(Box::new(dfa)))
+        Ok(NameRegex::Full(Box::new(dfa)))
     }
 
     /// Whether the whole name matches.
-    pub(crate) fn matches(&mut self, name: &str) -> bool {
+    pub fn matches(&mut self, name: &str) -> bool {
         let input = Input::new(name).anchored(Anchored::Yes);
         // A search cannot fail: there are no quit bytes, and the lazy DFA may clear its cache any number of times.
         let found = match self {
-            TopicRegex::Lazy(dfa, cache) => dfa.try_search_fwd(cache, &input),
-            TopicRegex::Full(dfa) => dfa.try_search_fwd(&input),
+            NameRegex::Lazy(dfa, cache) => dfa.try_search_fwd(cache, &input),
+            NameRegex::Full(dfa) => dfa.try_search_fwd(&input),
         };
         matches!(found, Ok(Some(_)))
     }
@@ -210,14 +213,14 @@ mod tests {
     use super::*;
 
     fn assert_matches(pattern: &str, matching: &str, other: &str) {
-        let mut regex = TopicRegex::new(pattern).unwrap_or_else(|error| panic!("{pattern}: {error}"));
+        let mut regex = NameRegex::new(pattern).unwrap_or_else(|error| panic!("{pattern}: {error}"));
         assert!(regex.matches(matching), "{pattern} {matching}");
         assert!(!regex.matches(other), "{pattern} {other}");
     }
 
     #[test]
     fn whole_names_are_matched() {
-        let mut regex = TopicRegex::new(r"(^a\w*)|b|bc").unwrap();
+        let mut regex = NameRegex::new(r"(^a\w*)|b|bc").unwrap();
         assert_eq!(
             ["a", "a_1", "a-1", "b", "bc", "cb"].map(|name| regex.matches(name)),
             [true, true, false, true, true, false]
@@ -251,11 +254,11 @@ mod tests {
 
     #[test]
     fn invalid_and_oversized_expressions_are_refused() {
-        assert_eq!(TopicRegex::new("a)|(b").err().unwrap(), "error: unopened group");
-        assert_eq!(TopicRegex::new("(.{1000}){1000}").err().unwrap(), TOO_LARGE);
-        assert_eq!(TopicRegex::new("(.*[a-m].{30}){100}").err().unwrap(), TOO_LARGE);
+        assert_eq!(NameRegex::new("a)|(b").err().unwrap(), "error: unopened group");
+        assert_eq!(NameRegex::new("(.{1000}){1000}").err().unwrap(), TOO_LARGE);
+        assert_eq!(NameRegex::new("(.*[a-m].{30}){100}").err().unwrap(), TOO_LARGE);
         for pattern in ["[a", "[a-", "[]", "a\\", r"(a)\1", "(?!a).*", r"\p{Nothing}", r"\p{", r"\xé", "[z-a]"] {
-            assert!(TopicRegex::new(pattern).is_err(), "{pattern}");
+            assert!(NameRegex::new(pattern).is_err(), "{pattern}");
         }
     }
 }

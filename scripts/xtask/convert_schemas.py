@@ -32,6 +32,8 @@ UNSTABLE_KEYS = {76, 77, 78, 79, 83, 84, 85, 86, 87}
 NEWER_APIS = ["Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "ApiVersions", "DescribeLogDirs",
               "DeleteGroups", "AlterPartitionReassignments", "Vote", "UpdateFeatures", "DescribeCluster", "ListTransactions",
               "ConsumerGroupHeartbeat", "ConsumerGroupDescribe"]
+# Only a quorum reads this tagged field of Fetch 18. It would make every partition of a fetch larger in memory.
+OMITTED_TAGS = {"HighWatermark"}
 
 CONTROL_RECORDS = ["LeaderChangeMessage", "SnapshotHeaderRecord", "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"]
 GROUP_RECORDS = ["OffsetCommitKey", "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue"]
@@ -122,7 +124,7 @@ def add_newer_fields(fields: list[dict], newer_fields: list[dict], last_version:
             if last_version <= last < bounds(field["versions"])[1]:
                 field.update(versions=f"{bounds(field['versions'])[0]}-{last}", ignorable=newer.get("ignorable"))
             add_newer_fields(field.get("fields", []), newer.get("fields", []), last_version)
-        elif first > last_version:
+        elif first > last_version and newer["name"] not in OMITTED_TAGS:
             fields.insert(position, newer)
             position += 1
 

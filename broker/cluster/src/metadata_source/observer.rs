@@ -240,7 +240,6 @@ impl Observer {
             log_start_offset: -1,
             partition_max_bytes: 0,
             replica_directory_id: self.directory_id,
-            ..Default::default()
         };
         FetchRequest {
             cluster_id: Some(self.cluster_id.clone()),

@@ -176,7 +176,7 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     serve_forwardable_on_quorum(&mut forwardable, controller, quorum);
     serve_envelope(&mut table, controller, forwardable);
     serve_quorum(&mut table, quorum, 0..=2, describe_cluster::handle);
-    serve_quorum(&mut table, quorum, 13..=18, quorum::fetch);
+    serve_quorum(&mut table, quorum, 13..=17, quorum::fetch);
     serve_quorum(&mut table, quorum, 0..=1, quorum::fetch_snapshot);
     serve_quorum(&mut table, quorum, 0..=2, voters::vote);
     serve_quorum(&mut table, quorum, 0..=1, voters::begin_quorum_epoch);

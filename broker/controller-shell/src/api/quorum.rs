@@ -123,9 +123,7 @@ pub(crate) async fn fetch(
         return fetched(&*quorum, &context, verdict, Bytes::new(), state).into();
     }
     let (mut verdict, mut records, mut state) = quorum.fetch(replica_id, ask, FETCH_MAX_BYTES);
-    // From version 18, a replica says which high watermark it knows (KIP-1166). The default is above every offset.
-    let has_news = !records.is_empty() || partition.high_watermark < state.high_watermark;
-    if verdict == FetchVerdict::Records && !has_news && request.max_wait_ms > 0 {
+    if verdict == FetchVerdict::Records && records.is_empty() && request.max_wait_ms > 0 {
         quorum.wait_beyond(ask.fetch_offset, Duration::from_millis(request.max_wait_ms as u64)).await;
         (verdict, records, state) = quorum.fetch(replica_id, ask, FETCH_MAX_BYTES);
     }

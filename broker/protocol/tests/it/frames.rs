@@ -312,7 +312,7 @@ fn errors_say_what_and_where() {
             error(0, &with(&[0, 0, 0, 1, 0, 2, 0xc3, 0x28])),
             error(0, &with(&[0, 0, 0, 1, 0x80, 0x00])),
             error(0, &with(&[&[0, 1, 0x86, 0xa0][..], &[0; 100_000]].concat())),
-            error(18, &[]),
+            error(19, &[]),
         ]
         .join("\n")
     );

@@ -28,6 +28,7 @@ const MIGRATE: &[Group] = &[
     ("Pause and resume", "hold resume acknowledge"),
     ("Go back to ZooKeeper", "rollback undo dismiss"),
     ("Migrate a stopped cluster", "offline"),
+    ("Migrate with Apache Kafka's own controllers", "apache"),
 ];
 
 /// Applies the layout to `kedge` and to all of its subcommands.

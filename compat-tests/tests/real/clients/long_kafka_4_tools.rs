@@ -23,14 +23,18 @@ fn their_options_work() {
     };
     let features = |command: &str| {
         let line = format!("features --bootstrap-server {bootstrap} {command}");
-        KedgeProcess::run(&site, line.split(' '), SOON).unwrap().success().unwrap()
+        KedgeProcess::run(&site, line.split(' '), SOON).unwrap()
     };
     let has_group_version = || {
-        features("describe").lines().any(|it| it.contains("group.version") && it.contains("FinalizedVersionLevel: 1"))
+        features("describe")
+            .stdout
+            .lines()
+            .any(|it| it.contains("group.version") && it.contains("FinalizedVersionLevel: 1"))
     };
     create_on_brokers(&bootstrap, "orders", &[1, 2], &[]);
 
-    features("downgrade --feature group.version=0");
+    wait_for("the registration of every controller", || features("upgrade --dry-run --metadata 3.9").success().is_ok());
+    features("downgrade --feature group.version=0").success().unwrap();
     wait_for("the lower level", || !has_group_version());
     expect(
         "FeatureCommand",

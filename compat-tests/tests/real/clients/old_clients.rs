@@ -63,7 +63,7 @@ fn fetch(address: &str, version: i16, fetch_offset: i64) -> Vec<String> {
 fn list_offsets(address: &str, timestamp: i64, max_num_offsets: i32) -> String {
     let partition = ListOffsetsPartition { timestamp, max_num_offsets, ..Default::default() };
     let topic = ListOffsetsTopic { name: TOPIC.to_owned(), partitions: vec![partition] };
-    let request = ListOffsetsRequest { replica_id: -1, isolation_level: 0, topics: vec![topic] };
+    let request = ListOffsetsRequest { replica_id: -1, isolation_level: 0, topics: vec![topic], ..Default::default() };
     let answer = &wire::call(address, 0, &request, SOON).unwrap().topics[0].partitions[0];
     format!("ListOffsets v0 {timestamp} {max_num_offsets}: {} {:?}", answer.error_code, answer.old_style_offsets)
 }

@@ -106,8 +106,11 @@ fn topics_are_made_changed_and_deleted(
 /// Two brokers of one cluster with the same properties, the first a Kedge: what a client is told about APIs, configs and permissions.
 fn both_describe_the_same(both: &[String; 2]) {
     let listed = both.each_ref().map(|address| {
-        let request =
-            ApiVersionsRequest { client_software_name: "t".to_owned(), client_software_version: "1".to_owned() };
+        let request = ApiVersionsRequest {
+            client_software_name: "t".to_owned(),
+            client_software_version: "1".to_owned(),
+            ..Default::default()
+        };
         let response = wire::call(address, 3, &request, SOON).unwrap();
         response.api_keys.iter().map(|api| api.api_key).collect::<BTreeSet<i16>>()
     });
@@ -140,7 +143,11 @@ fn both_describe_the_same(both: &[String; 2]) {
         };
         let metadata = wire::call(address, 10, &request, SOON).unwrap();
         let topics = metadata.topics.iter().map(|topic| (topic.name.clone(), topic.topic_authorized_operations));
-        let request = DescribeClusterRequest { include_cluster_authorized_operations: true, endpoint_type: 1 };
+        let request = DescribeClusterRequest {
+            include_cluster_authorized_operations: true,
+            endpoint_type: 1,
+            ..Default::default()
+        };
         let cluster = wire::call(address, 1, &request, SOON).unwrap();
         let of_cluster = (metadata.cluster_authorized_operations, cluster.cluster_authorized_operations);
         (of_cluster, topics.collect::<BTreeMap<_, _>>())

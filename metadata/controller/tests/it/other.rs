@@ -215,7 +215,14 @@ fn metadata_version_moves_when_every_node_supports_it() {
     ];
     let decision = cluster.quietly(|context, _| update_features(context, &static_quorum(&voters), &asked, true));
     assert!(decision.is_empty());
-    assert_eq!(decision.response.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, false, false]);
+    assert_eq!(decision.response.iter().map(Result::is_ok).collect::<Vec<_>>(), [false; 3]);
+    assert!(
+        decision.response[0]
+            .as_ref()
+            .unwrap_err()
+            .to_string()
+            .contains("No feature was changed, because kraft.version")
+    );
     assert_eq!(decision.response[1].as_ref().unwrap_err().error_code, ErrorCode::INVALID_UPDATE_VERSION);
     assert!(decision.response[1].as_ref().unwrap_err().to_string().contains("upgrade --feature metadata.version=21"));
 }

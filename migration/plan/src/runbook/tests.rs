@@ -236,7 +236,7 @@ fn expected(layout: &Layout<'_>, procedure: &Procedure, deed: Deed, written: &mu
         H::CancelAdoption | H::CancelExport => &["offline cancel"],
         H::BackUp => &["metadata-quorum backup"],
         H::PreviewFeatures => &["upgrade --dry-run"],
-        H::UpgradeFeatures => &["upgrade --release-version"],
+        H::UpgradeFeatures => &["pin-min-isr", "upgrade --release-version"],
     };
     parts.iter().map(|it| (*it).to_owned()).collect()
 }

@@ -164,8 +164,8 @@ fn groups() -> Vec<(ApiKey, Sample)> {
             group_id: group(),
             topics: vec![offset_commit_request::OffsetCommitRequestTopic {
                 name: orders(),
+                topic_id: ORDERS,
                 partitions: Vec::new(),
-                ..Default::default()
             }]
             .into(),
             ..Default::default()
@@ -176,8 +176,8 @@ fn groups() -> Vec<(ApiKey, Sample)> {
                 topics: Some(
                     vec![offset_fetch_request::OffsetFetchRequestTopics {
                         name: orders(),
+                        topic_id: ORDERS,
                         partition_indexes: vec![0],
-                        ..Default::default()
                     }]
                     .into(),
                 ),

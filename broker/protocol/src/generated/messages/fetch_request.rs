@@ -292,8 +292,6 @@ pub struct FetchPartition {
     pub partition_max_bytes: i32,
     /// ReplicaDirectoryId: `uuid 17+ tag=0 ignorable`.
     pub replica_directory_id: Uuid,
-    /// HighWatermark: `int64 18+ tag=1 default=9223372036854775807 ignorable`.
-    pub high_watermark: i64,
 }
 impl Default for FetchPartition {
     fn default() -> Self {
@@ -305,7 +303,6 @@ impl Default for FetchPartition {
             log_start_offset: -1,
             partition_max_bytes: 0,
             replica_directory_id: Default::default(),
-            high_watermark: 9223372036854775807,
         }
     }
 }
@@ -328,18 +325,11 @@ impl Body for FetchPartition {
         out.i32(self.partition_max_bytes);
         let has_replica_directory_id = self.replica_directory_id != Uuid::ZERO;
         let has_replica_directory_id = has_replica_directory_id && version >= 17;
-        let has_high_watermark = self.high_watermark != 9223372036854775807;
-        let has_high_watermark = has_high_watermark && version >= 18;
         if flexible {
-            out.uvarint(u32::from(has_replica_directory_id) + u32::from(has_high_watermark));
+            out.uvarint(u32::from(has_replica_directory_id));
             if has_replica_directory_id {
                 let start = out.tag(0);
                 out.uuid(self.replica_directory_id);
-                out.tag_end(start);
-            }
-            if has_high_watermark {
-                let start = out.tag(1);
-                out.i64(self.high_watermark);
                 out.tag_end(start);
             }
         }
@@ -355,7 +345,6 @@ impl Body for FetchPartition {
             log_start_offset: if version >= 5 { input.i64() } else { -1 },
             partition_max_bytes: input.i32(),
             replica_directory_id: Default::default(),
-            high_watermark: 9223372036854775807,
         };
         if flexible {
             for _ in 0..input.tag_count() {
@@ -363,8 +352,6 @@ impl Body for FetchPartition {
                 match tag {
                     0 if version >= 17 => this.replica_directory_id = input.uuid(),
                     0 => input.tag_not_in_version(0, version),
-                    1 if version >= 18 => this.high_watermark = input.i64(),
-                    1 => input.tag_not_in_version(1, version),
                     _ => input.tag_skip(end),
                 }
                 input.tag_end(end);
@@ -392,9 +379,6 @@ impl Sample for FetchPartition {
         this.partition_max_bytes = sample::bits(random) as i32;
         if version >= 17 {
             this.replica_directory_id = sample::uuid(random);
-        }
-        if version >= 18 {
-            this.high_watermark = sample::bits(random) as i64;
         }
         this
     }

@@ -161,7 +161,8 @@ fn the_upgrade_of_the_features_does_not_lower_min_insync_replicas() {
     let change = |config: kedge_real_parts::KafkaConfig| config.with("min.insync.replicas", 2);
     let brokers = apache_cluster::Brokers { change, ..apache_cluster::Brokers::new(ClassPath::Kafka3_9_2, 3) };
     let (cluster, _zookeeper) = brokers.start_and_plan(kedge_real_parts::ZooKeeperVersion::V3_9_5, &[3001], "");
-    let run = |exit_code, text| cluster.run(&format!("--accept-downtime {APPROVE_ALL}"), exit_code, text);
+    let is_enabled = |line: &str| line.contains("eligible.leader") && line.contains("FinalizedVersionLevel: 1");
+    let has_elr = || cluster.tool("features describe").stdout.lines().any(is_enabled);
     // The controller's file may have any value, and Apache Kafka would store that one.
     cluster.append("plan/controller-3001.properties", "min.insync.replicas=1");
     cluster.run("--accept-downtime --approve other-brokers,kraft-brokers,finalize", 5, "--approve upgrade-features");
@@ -174,12 +175,11 @@ fn the_upgrade_of_the_features_does_not_lower_min_insync_replicas() {
         3,
         "is 2 on broker 1, 3, and 3 on broker 2",
     );
-    assert!(cluster.tool("features describe").stdout.contains("FinalizedVersionLevel: 3.9-IV0"));
+    assert!(!has_elr());
     cluster.tool("configs --alter --broker 2 --delete-config min.insync.replicas").success().unwrap();
 
-    run(0, "The migration is complete");
-    let is_enabled = |line: &str| line.contains("eligible.leader") && line.contains("FinalizedVersionLevel: 1");
-    assert!(cluster.tool("features describe").stdout.lines().any(is_enabled));
+    cluster.run(&format!("--accept-downtime {APPROVE_ALL}"), 0, "The migration is complete");
+    wait_for("the feature", has_elr);
     for id in 1..=3 {
         let configs = cluster.tool(&format!("configs --describe --all --broker {id}")).stdout;
         assert!(configs.contains("  min.insync.replicas=2 "), "{configs}");

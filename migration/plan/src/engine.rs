@@ -225,6 +225,10 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
             if self.current_step != Some(step.name) {
                 let approval = step.approval().filter(|_| self.needs_approval(&observed, step));
                 if approval.is_some_and(|approval| !self.world.approves(step.name, approval)) {
+                    // The canary has gone on while the operator decided.
+                    if let Some(previous) = self.current_step.filter(|previous| self.has_canary(*previous)) {
+                        self.check_canary(previous)?;
+                    }
                     return Ok(Outcome::NeedsApproval(step.name));
                 }
                 if self.current_step.replace(step.name).is_none() {
@@ -246,18 +250,16 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         if self.options.direction == Direction::Back && self.procedure.rolling.is_none() {
             self.record_finalization(observed)?;
         }
-        // The canary creates a topic. The first check must change nothing, and the last step deletes that topic.
-        let has_canary = !self.procedure.is_offline()
-            && !matches!(step.name, StepName::Rehearse | StepName::Preflight | StepName::RemoveLeftovers);
+        let has_canary = self.has_canary(step.name);
         if has_canary {
-            self.check_canary(step)?;
+            self.check_canary(step.name)?;
         }
         self.emit_remaining(observed);
         let result = match next {
             Next::Restart { setup, nodes, .. } => self.restart(observed, step, setup, &nodes),
             _ => self.run_operations(observed, step),
         };
-        if has_canary { result.and(self.check_canary(step)) } else { result }
+        if has_canary { result.and(self.check_canary(step.name)) } else { result }
     }
 
     /// Records an undone finalization in the journal, because `--back` must still know of it when the quorum is
@@ -359,11 +361,17 @@ impl<'a, 'w, W: World> Engine<'a, 'w, W> {
         }
     }
 
-    fn check_canary(&mut self, step: &Step) -> Result<(), Failure> {
+    /// The canary creates a topic. The first check must change nothing, and the last step deletes that topic.
+    fn has_canary(&self, step: StepName) -> bool {
+        !self.procedure.is_offline()
+            && !matches!(step, StepName::Rehearse | StepName::Preflight | StepName::RemoveLeftovers)
+    }
+
+    fn check_canary(&mut self, step: StepName) -> Result<(), Failure> {
         let totals = self.world.canary();
         let CanaryTotals { lost, duplicated, .. } = totals;
         if totals != CanaryTotals::default() {
-            self.record(step.name, Fact::Canary { totals })?;
+            self.record(step, Fact::Canary { totals })?;
         }
         match lost + duplicated {
             0 => Ok(()),

@@ -64,7 +64,11 @@ fn their_options_work() {
             );
             expect("consumer.ConsoleConsumer", &line, &format!("Offset:{offset}\t"));
         }
-        expect("consumer.group.ConsumerGroupCommand", &format!("{group} --describe --verbose"), " 21 ");
+        expect(
+            "consumer.group.ConsumerGroupCommand",
+            &format!("{group} --describe --verbose"),
+            " 22              22              0 ",
+        );
     }
     expect("consumer.group.ConsumerGroupCommand", "--bootstrap-server SERVERS --describe --group none", "not found");
 

@@ -222,6 +222,14 @@ fn a_reverted_host_pauses_the_run_and_the_next_one_restores_it() {
 }
 
 #[test]
+fn a_record_that_is_lost_before_an_approval_is_refused_is_reported() {
+    let plan = procedure(Route::Combined, 8);
+    let mut world = Simulation::new(&plan, 9);
+    (world.unapproved, world.lost_during_approval) = (Some(StepName::OtherBrokers), 1);
+    assert_fails(run(&plan, FORWARD, &mut world), "canary has lost 1");
+}
+
+#[test]
 fn a_broker_that_is_down_and_a_lost_record_keep_the_next_broker_running() {
     let plan = procedure(Route::Combined, 8);
     let mut world = Simulation::new(&plan, 9);

@@ -91,6 +91,7 @@ pub(crate) struct Simulation<'a> {
     pub stop_order: Vec<i32>,
     pub acknowledged_records: u64,
     pub lost_records: u64,
+    pub lost_during_approval: u64,
     /// A process with this setup rejects producers.
     pub full_setup: Option<Setup>,
     /// For example, a sidecar of every pod is failing.
@@ -139,6 +140,7 @@ impl<'a> Simulation<'a> {
             stop_order: Vec::new(),
             acknowledged_records: 0,
             lost_records: 0,
+            lost_during_approval: 0,
             full_setup: None,
             is_never_ready: false,
             dns_cache_time: Duration::ZERO,
@@ -384,6 +386,7 @@ impl World for Simulation<'_> {
     fn emit(&mut self, _: Event) {}
 
     fn approves(&mut self, step: StepName, _: Approval) -> bool {
+        self.lost_records += std::mem::take(&mut self.lost_during_approval);
         self.unapproved != Some(step)
     }
 

@@ -162,7 +162,9 @@ fn the_upgrade_of_the_features_does_not_lower_min_insync_replicas() {
     let brokers = apache_cluster::Brokers { change, ..apache_cluster::Brokers::new(ClassPath::Kafka3_9_2, 3) };
     let (cluster, _zookeeper) = brokers.start_and_plan(kedge_real_parts::ZooKeeperVersion::V3_9_5, &[3001], "");
     let is_enabled = |line: &str| line.contains("eligible.leader") && line.contains("FinalizedVersionLevel: 1");
-    let has_elr = || cluster.tool("features describe").stdout.lines().any(is_enabled);
+    let describe = ["features", "--bootstrap-server", &cluster.bootstrap, "describe"];
+    let has_elr =
+        || KedgeProcess::run(&cluster.site, describe, SOON).unwrap().success().unwrap().lines().any(is_enabled);
     // The controller's file may have any value, and Apache Kafka would store that one.
     cluster.append("plan/controller-3001.properties", "min.insync.replicas=1");
     cluster.run("--accept-downtime --approve other-brokers,kraft-brokers,finalize", 5, "--approve upgrade-features");

@@ -15,7 +15,17 @@ use regex_automata::{
 const MEMORY_BYTES_MAX: usize = 1 << 20;
 /// NFA states of an expression that runs as a lazy DFA.
 const LAZY_STATES_MAX: usize = 2_048;
-const TOO_LARGE: &str = "the regular expression needs more than 1 MiB of memory";
+
+/// Why an expression is refused. Its text is one line for the client.
+#[derive(Debug, thiserror::Error)]
+pub enum RegexError {
+    /// The parser's complaint.
+    #[error("{0}")]
+    Syntax(String),
+    /// It exceeds the limits.
+    #[error("the regular expression needs more than 1 MiB of memory")]
+    TooLarge,
+}
 
 /// A compiled expression.
 #[derive(Debug)]
@@ -27,29 +37,29 @@ pub enum NameRegex {
 }
 
 impl NameRegex {
-    /// The error is one line for the client.
-    pub fn new(pattern: &str) -> Result<NameRegex, String> {
+    /// Compiles an expression, within the limits.
+    pub fn new(pattern: &str) -> Result<NameRegex, RegexError> {
         let pattern = translate(pattern);
         let ascii = syntax::Config::new().unicode(false).utf8(false).octal(true);
         let limit = Some(MEMORY_BYTES_MAX);
         // Parsed by itself first, because `a)|(b` would be valid inside a group. The error's other lines quote the pattern.
         syntax::parse_with(&pattern, &ascii)
-            .map_err(|error| error.to_string().lines().last().unwrap_or_default().to_owned())?;
+            .map_err(|error| RegexError::Syntax(error.to_string().lines().last().unwrap_or_default().to_owned()))?;
         let nfa = thompson::Compiler::new()
             .configure(
                 thompson::Config::new().utf8(false).which_captures(thompson::WhichCaptures::None).nfa_size_limit(limit),
             )
             .syntax(ascii)
             .build(&format!("(?:{pattern})$"))
-            .map_err(|_| TOO_LARGE)?;
+            .map_err(|_| RegexError::TooLarge)?;
         if nfa.states().len() <= LAZY_STATES_MAX {
-            let dfa = hybrid::dfa::Builder::new().build_from_nfa(nfa).map_err(|_| TOO_LARGE)?;
+            let dfa = hybrid::dfa::Builder::new().build_from_nfa(nfa).map_err(|_| RegexError::TooLarge)?;
             let cache = dfa.create_cache();
             return Ok(NameRegex::Lazy(Box::new(dfa), Box::new(cache)));
         }
         let config =
             dense::Config::new().start_kind(StartKind::Anchored).dfa_size_limit(limit).determinize_size_limit(limit);
-        let dfa = dense::Builder::new().configure(config).build_from_nfa(&nfa).map_err(|_| TOO_LARGE)?;
+        let dfa = dense::Builder::new().configure(config).build_from_nfa(&nfa).map_err(|_| RegexError::TooLarge)?;
         Ok(NameRegex::Full(Box::new(dfa)))
     }
 
@@ -254,9 +264,9 @@ mod tests {
 
     #[test]
     fn invalid_and_oversized_expressions_are_refused() {
-        assert_eq!(NameRegex::new("a)|(b").err().unwrap(), "error: unopened group");
-        assert_eq!(NameRegex::new("(.{1000}){1000}").err().unwrap(), TOO_LARGE);
-        assert_eq!(NameRegex::new("(.*[a-m].{30}){100}").err().unwrap(), TOO_LARGE);
+        assert_eq!(NameRegex::new("a)|(b").unwrap_err().to_string(), "error: unopened group");
+        assert!(matches!(NameRegex::new("(.{1000}){1000}"), Err(RegexError::TooLarge)));
+        assert!(matches!(NameRegex::new("(.*[a-m].{30}){100}"), Err(RegexError::TooLarge)));
         for pattern in ["[a", "[a-", "[]", "a\\", r"(a)\1", "(?!a).*", r"\p{Nothing}", r"\p{", r"\xé", "[z-a]"] {
             assert!(NameRegex::new(pattern).is_err(), "{pattern}");
         }

@@ -12,6 +12,7 @@
 //! - [`handover`]: decides when a voter changes between openraft and Kafka's Raft protocol, and how it votes in the latter.
 //! - [`take_back`]: decides when passive voters take the quorum back by themselves.
 //! - [`voter_change`]: the changes to the voters of a quorum, and which of them are allowed.
+//! - [`apache_quorum`]: the state that Apache Kafka's own migration leaves in ZooKeeper.
 //! - [`planted`]: deliberate bugs that the simulation must find.
 //!
 //! A broker does not use a [`MetadataStore`] directly. It receives a stream of deltas, and it sends requests to the controller.
@@ -19,6 +20,7 @@
 //! Three modules begin with a safety argument: [`contract`] for fencing and unknown outcomes, [`membership`] for the restart of a broker,
 //! and [`handover`] for a quorum that changes between Kedge and Apache Kafka. [`take_back`] adds to the last.
 
+pub mod apache_quorum;
 mod broker_contact;
 pub mod contract;
 pub mod handover;

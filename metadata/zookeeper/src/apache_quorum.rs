@@ -2,7 +2,10 @@
 //!
 //! The caller stops those controllers first. Every call has its own session.
 
-use kedge_metadata_store::{ClaimError, LoadError, MigrationZnode};
+use kedge_metadata_store::{
+    ClaimError, LoadError, MigrationZnode,
+    apache_quorum::{Epochs, Hold},
+};
 
 use crate::{
     offline::in_session,
@@ -15,22 +18,6 @@ use crate::{
 
 /// With the longest topic names, these stay below [`crate::plan::MULTI_BYTES_MAX`].
 const WRITES_PER_MULTI: usize = 500;
-
-/// What a quorum has written to `/controller` and `/migration`.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Hold {
-    /// The leader epoch in which it has claimed `/controller`. None if a broker or nobody has that znode.
-    pub claim_epoch: Option<i32>,
-    /// The last offset of the metadata log that dual-write has handled. None until the copy is complete.
-    pub written_offset: Option<i64>,
-}
-
-impl Hold {
-    /// Whether ZooKeeper alone has the cluster's metadata.
-    pub fn is_free(self) -> bool {
-        self == Hold::default()
-    }
-}
 
 /// A [`Hold`], with the versions of its znodes.
 pub struct ReadHold {
@@ -59,19 +46,6 @@ pub async fn read_hold(connector: &dyn ZkConnector) -> Result<ReadHold, LoadErro
         MigrationZnode::Absent | MigrationZnode::Empty => None,
     };
     Ok(ReadHold { hold: Hold { claim_epoch: (claim_epoch >= 0).then_some(claim_epoch), written_offset }, tree })
-}
-
-/// The least epochs that a partition's `state` znode is to have.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Epochs {
-    /// The topic's name.
-    pub topic: String,
-    /// The partition's index.
-    pub partition_id: i32,
-    /// Its field `leader_epoch`.
-    pub leader_epoch: i32,
-    /// Its dataVersion.
-    pub partition_epoch: i32,
 }
 
 /// Rewrites `state` znodes until they have these epochs. It fails if a controller has been elected since `read`, and can be repeated.

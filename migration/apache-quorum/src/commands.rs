@@ -3,16 +3,19 @@
 use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use kedge_metadata_state::{BrokerId, TimestampMs, image::ZkMigrationState};
+use kedge_metadata_store::apache_quorum::Hold;
 use kedge_migration::{
     node_api::ProblemView,
     verify::{Proof, Verdict, summarize},
 };
 use kedge_raft::recovery::StoredMetadata;
 use kedge_tree_reader::Summary;
-use kedge_zookeeper::apache_quorum::Hold;
 use tokio::time::{Instant, sleep};
 
-use crate::{Controller, Error, rules, zookeeper::ZooKeeper};
+use crate::{
+    Controller, Error, rules,
+    zookeeper::{ZooKeeper, can_hold},
+};
 
 /// An idle quorum appends a record twice a second, and dual-write records each one in `/migration`.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -109,7 +112,8 @@ impl Quorum {
         if let Err(written_offset) = reached {
             // One of the differences may be what dual-write cannot get past.
             let proof = self.zookeeper.compare(&summary, &before.image, false);
-            let problems = [rules::stalled(written_offset, end_offset)].into_iter().chain(rules::losses(&before.image));
+            let problems =
+                [rules::stalled(written_offset, end_offset)].into_iter().chain(rules::losses(&before.image, can_hold));
             let proof = Some(Proof { verdict: Verdict::NotComparable, ..proof });
             return Ok(Finding { proof, problems: problems.collect(), ..Finding::default() });
         }
@@ -124,7 +128,7 @@ impl Quorum {
         let mut finding = Finding::compared(self.zookeeper.compare(&summary, &after.image, moved));
         finding.problems.extend(match is_finalizing {
             true => rules::left_behind(&after.image, summary.brokers.keys().copied()),
-            false => rules::losses(&after.image),
+            false => rules::losses(&after.image, can_hold),
         });
         Ok(finding)
     }
@@ -194,7 +198,7 @@ impl Quorum {
             return Finding::default();
         }
         let mut finding = Finding::compared(self.zookeeper.compare(summary, &log.image, false));
-        finding.problems.extend(rules::losses(&log.image));
+        finding.problems.extend(rules::losses(&log.image, can_hold));
         finding
     }
 }

@@ -2,18 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kedge_metadata_state::{BrokerId, Image, image::ZkMigrationState};
-use kedge_metadata_store::Held;
+use kedge_metadata_state::{BrokerId, Image, Record, image::ZkMigrationState};
+use kedge_metadata_store::apache_quorum::{Epochs, Hold};
 use kedge_migration::{
     codes::{self, Code},
     handover::ClusterFacts,
     node_api::ProblemView,
     rollback,
     verify::ZnodeSummary,
-};
-use kedge_zookeeper::{
-    apache_quorum::{Epochs, Hold},
-    store::can_hold,
 };
 
 const PRODUCER_ID_BLOCK_SIZE: i64 = 1000;
@@ -125,10 +121,10 @@ pub(crate) fn kraft_brokers(image: &Image) -> Option<ProblemView> {
     problem(codes::KRAFT_MODE_BROKER, brokers(running.map(|it| it.broker_id)), fix)
 }
 
-pub(crate) fn losses(image: &Image) -> Option<ProblemView> {
+pub(crate) fn losses(image: &Image, can_hold: fn(&Record) -> bool) -> Option<ProblemView> {
     let fix = "Delete it while the controllers run, through a broker in KRaft mode or with --bootstrap-controller. While it exists, \
         Apache Kafka cannot resume dual-write after an election.";
-    problem(codes::WOULD_BE_LOST, rollback::losses(image, |record| can_hold(record) != Held::No), fix)
+    problem(codes::WOULD_BE_LOST, rollback::losses(image, can_hold), fix)
 }
 
 /// Removes the differences that lose nothing.

@@ -22,6 +22,7 @@ pub mod inventory;
 mod kafka_4_image;
 pub mod kubernetes;
 pub mod machines;
+mod output;
 pub mod protocol;
 mod stamp;
 pub mod support;

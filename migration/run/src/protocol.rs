@@ -28,8 +28,8 @@ use kedge_support::{limits::Limits, redact::Tail};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    child,
     inventory::{Host, Service},
+    output,
 };
 
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -291,7 +291,7 @@ pub struct TaskOutput {
     pub retention: Option<Retention>,
     pub service: ServiceView,
     /// The result of [`Task::Ask`].
-    pub answer: Option<child::Output>,
+    pub answer: Option<output::Output>,
 }
 
 impl TaskOutput {

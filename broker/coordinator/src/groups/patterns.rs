@@ -30,7 +30,7 @@ impl GroupCoordinator {
     ) -> Result<MatchedPatterns, Refusal> {
         if let Some(pattern) = pattern_in(request) {
             let compiled = self.in_turn(|| NameRegex::new(pattern)).await;
-            compiled.map_err(|why| Refusal(ErrorCode::INVALID_REGULAR_EXPRESSION, Some(why)))?;
+            compiled.map_err(|why| Refusal(ErrorCode::INVALID_REGULAR_EXPRESSION, Some(why.to_string())))?;
         }
         let due = self.shard(&request.group_id).and_then(|shard| {
             shard.with_machine(|core, now_ms| (core.patterns_to_match(now_ms, request, topics), now_ms))

@@ -70,7 +70,11 @@ fn their_options_work() {
             " 22              22              0 ",
         );
     }
-    expect("consumer.group.ConsumerGroupCommand", "--bootstrap-server SERVERS --describe --group none", "not found");
+    expect(
+        "consumer.group.ConsumerGroupCommand",
+        "--bootstrap-server SERVERS --describe --group none",
+        "GroupIdNotFound",
+    );
 
     let offsets = run("GetOffsetShell", "--bootstrap-server SERVERS --topic orders --time earliest-pending-upload");
     assert_eq!(offsets.trim(), "");

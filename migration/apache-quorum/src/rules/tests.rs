@@ -1,3 +1,5 @@
+//! Each rule, on small images.
+
 use kedge_metadata_state::{
     Dialect, MetadataVersion, Record, TopicId,
     records::{MetadataRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord},

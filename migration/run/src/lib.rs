@@ -10,7 +10,7 @@
 //! The [`hosts`] are of one of two kinds. On [`machines`], a `connection` starts [`host`] as the [`inventory`] says,
 //! and the two exchange the messages of [`protocol`]. [`kubernetes`] restarts the pods of a StatefulSet. Both kinds
 //! store their state with a `stamp`, and perform [`tasks`] with the permissions of the node's service. [`child`] runs
-//! other programs, and `kafka_4_image` tries an image. [`support`] collects the hosts' parts of a support bundle.
+//! other programs, `output` is their result, and `kafka_4_image` tries an image. [`support`] collects the hosts' parts of a support bundle.
 
 pub mod child;
 mod connection;

@@ -291,7 +291,7 @@ pub struct TaskOutput {
     pub retention: Option<Retention>,
     pub service: ServiceView,
     /// The result of [`Task::Ask`].
-    pub answer: Option<output::Output>,
+    pub answer: Option<Box<output::Output>>,
 }
 
 impl TaskOutput {

@@ -74,7 +74,7 @@ fn perform_task(job: &Job, output: &mut TaskOutput) -> Result<(), ToolError> {
                 _ => return Err(has_failed(words, &result.text())),
             }
         }
-        Task::Ask(words) => output.answer = Some(kedge(job, words)?),
+        Task::Ask(words) => output.answer = Some(Box::new(kedge(job, words)?)),
         Task::Storage(words) => apache_3::run_storage(job, words)?,
         Task::CancelAdoption(words) => check_cancelled(&kedge(job, words)?).map_err(|text| has_failed(words, &text))?,
         Task::ReadBundle => output.text = STANDARD.encode(fs::read(&bundle).map_err(in_file(&bundle))?),

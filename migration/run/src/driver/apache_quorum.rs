@@ -27,7 +27,7 @@ impl Driver<'_> {
     pub(super) fn ask(&mut self, id: BrokerId, words: Vec<String>) -> Result<Output, Failure> {
         self.announce_on(id, &words);
         let output = self.perform(id, Task::Ask(words))?;
-        Ok(output.answer.expect("the task has one"))
+        Ok(*output.answer.expect("the task has one"))
     }
 
     fn commands(&self) -> Commands {

@@ -296,6 +296,7 @@ impl Connection {
         let size_bytes = frame.len();
         let Begun { response, partitions, mut timer } = self.begin(frame).await?;
         let is_elsewhere = matches!(&response, Response::Ready(Handled::Reply(reply)) if reply.is_elsewhere);
+        let is_wrong_node = matches!(&response, Response::Ready(Handled::Reply(reply)) if reply.is_wrong_node);
         let rest = self.payer.take_rest();
         let throttled_from = (!rest.is_zero()).then(Instant::now);
         match response {
@@ -313,6 +314,9 @@ impl Connection {
                 timer.enter(Phase::Remote);
                 self.pipeline.push(later, size_bytes, partitions, timer);
             }
+        }
+        if is_wrong_node {
+            return Err(Ended::Refused("the client expects another node or cluster at this address".to_owned()));
         }
         if let Some(mut answered_at) = throttled_from {
             // As in Kafka, the throttle time begins with the response that tells of it.

@@ -35,7 +35,7 @@ use crate::{
     reply::{FileRange, Reply},
     request_name::RequestName,
     response_budget::{Charge, is_listing},
-    wrong_node::is_elsewhere,
+    wrong_node::{is_elsewhere, is_wrong_node},
 };
 
 /// How Kedge's nodes and tools name themselves in ApiVersions. They alone are told of private APIs.
@@ -501,6 +501,7 @@ where
         Ok(()) => {
             let mut reply = Reply::new(out, files);
             reply.is_elsewhere = is_elsewhere(&body);
+            reply.is_wrong_node = is_wrong_node(&body);
             reply.summary.throttle_time_ms = body.throttle_time_ms().map_or(0, |ms| (*ms).max(0).unsigned_abs());
             Handled::Reply(reply)
         }

@@ -51,6 +51,8 @@ pub struct Reply {
     pub parts: VecDeque<Part>,
     /// It says no more than that another node has what was asked for.
     pub is_elsewhere: bool,
+    /// It says that the client has reached the wrong node, and the connection ends after it.
+    pub is_wrong_node: bool,
     /// For the metrics.
     pub summary: ResponseSummary,
     /// Its share of the response budget, if it is large.
@@ -97,6 +99,6 @@ impl Reply {
         let mut prefix = BytesMut::with_capacity(4);
         prefix.put_i32(frame_bytes);
         parts.push_front(Part::Bytes(prefix.freeze()));
-        Reply { parts, is_elsewhere: false, summary, charge: None }
+        Reply { parts, is_elsewhere: false, is_wrong_node: false, summary, charge: None }
     }
 }

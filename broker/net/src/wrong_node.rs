@@ -10,8 +10,8 @@ use std::{any::Any, time::Duration};
 use kedge_protocol::{
     ApiKey, ErrorCode,
     messages::{
-        FetchResponse, HeartbeatResponse, JoinGroupResponse, ListOffsetsResponse, OffsetForLeaderEpochResponse,
-        ProduceResponse,
+        ApiVersionsResponse, FetchResponse, HeartbeatResponse, JoinGroupResponse, ListOffsetsResponse,
+        OffsetForLeaderEpochResponse, ProduceResponse,
     },
 };
 use tokio::time::Instant;
@@ -42,6 +42,14 @@ pub(crate) fn is_elsewhere(response: &dyn Any) -> bool {
     } else {
         response.downcast_ref().is_some_and(|beat: &HeartbeatResponse| is_other_coordinator(beat.error_code))
     }
+}
+
+/// Whether a response says that the client has expected another node or cluster (KIP-1242).
+///
+/// Apache Kafka leaves the connection open. But the Java client of 4.4 closes it only if it is not the one to its group's coordinator, and
+/// otherwise waits until it is idle for nine minutes.
+pub(crate) fn is_wrong_node(response: &dyn Any) -> bool {
+    response.downcast_ref().is_some_and(|it: &ApiVersionsResponse| it.error_code == ErrorCode::REBOOTSTRAP_REQUIRED.0)
 }
 
 /// What a connection's client was told lately.

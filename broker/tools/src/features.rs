@@ -121,9 +121,6 @@ async fn update(
     out: &mut impl Write,
 ) -> Result<(), ToolError> {
     let wanted = levels.metadata.iter().chain(&levels.feature);
-    if upgrade_type == UPGRADE && wanted.clone().any(|(name, level)| name == ELR_FEATURE && *level > 0) {
-        min_isr::pin(client, levels.dry_run, out).await?;
-    }
     let updates = wanted.clone().map(|(name, level)| FeatureUpdateKey {
         feature: name.clone(),
         max_version_level: *level,
@@ -135,11 +132,16 @@ async fn update(
     let (count, mut done_count) = (wanted.count(), 0);
     for feature_updates in [together, alone].into_iter().filter(|updates| !updates.is_empty()) {
         let request = UpdateFeaturesRequest { feature_updates, validate_only: levels.dry_run, ..Default::default() };
-        let is_stale = |answer: &UpdateFeaturesResponse| is_not_controller(answer.error_code);
-        let answer = client.call(Target::Controller, LAST_VERSION_WITH_RESULTS, |_| request.clone(), is_stale).await?;
-        if answer.error_code != ErrorCode::INVALID_UPDATE_VERSION.0 {
-            check(answer.error_code, answer.error_message.clone())?;
+        let enables_elr = |update: &FeatureUpdateKey| update.feature == ELR_FEATURE && update.max_version_level > 0;
+        if upgrade_type == UPGRADE && request.feature_updates.iter().any(enables_elr) {
+            // An upgrade that will be refused must leave no config behind.
+            let validated = send(client, &UpdateFeaturesRequest { validate_only: true, ..request.clone() }).await?;
+            if let Some(why) = refusal_of(&validated, ELR_FEATURE) {
+                return Err(ToolError(format!("No feature was upgraded. {why}")));
+            }
+            min_isr::pin(client, levels.dry_run, out).await?;
         }
+        let answer = send(client, &request).await?;
         let mut has_failed = false;
         for FeatureUpdateKey { feature: name, max_version_level: level, .. } in &request.feature_updates {
             if let Some(why) = refusal_of(&answer, name) {
@@ -155,6 +157,16 @@ async fn update(
         }
     }
     Ok(())
+}
+
+/// Fails unless the controller has judged the levels.
+async fn send(client: &mut AdminClient, request: &UpdateFeaturesRequest) -> Result<UpdateFeaturesResponse, ToolError> {
+    let is_stale = |answer: &UpdateFeaturesResponse| is_not_controller(answer.error_code);
+    let answer = client.call(Target::Controller, LAST_VERSION_WITH_RESULTS, |_| request.clone(), is_stale).await?;
+    if answer.error_code != ErrorCode::INVALID_UPDATE_VERSION.0 {
+        check(answer.error_code, answer.error_message.clone())?;
+    }
+    Ok(answer)
 }
 
 /// Apache Kafka 4 reports an error for the whole request, and Kedge and Apache Kafka 3 for each feature.

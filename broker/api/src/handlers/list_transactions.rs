@@ -4,9 +4,7 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use kedge_coordinator::name_regex::NameRegex;
 use kedge_net::{
-    blocking::may_block,
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
 };
@@ -22,11 +20,6 @@ pub(crate) async fn handle(
     context: RequestContext,
     request: ListTransactionsRequest,
 ) -> Answer<ListTransactionsResponse> {
-    let pattern = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty());
-    let Ok(regex) = pattern.map(|pattern| may_block(|| NameRegex::new(pattern))).transpose() else {
-        return ListTransactionsResponse { error_code: ErrorCode::INVALID_REGULAR_EXPRESSION.0, ..Default::default() }
-            .into();
-    };
     let now_ms = broker.clock.now_ms();
     let states: BTreeSet<&str> = request.state_filters.iter().map(String::as_str).collect();
     let producer_ids: BTreeSet<i64> = request.producer_id_filters.iter().copied().collect();
@@ -50,8 +43,12 @@ pub(crate) async fn handle(
         context.would_authorize(Operation::Describe, Resource::TransactionalId(&listed.transactional_id))
     };
     response.transaction_states.retain(may_see);
-    if let Some(mut regex) = regex {
-        may_block(|| response.transaction_states.retain(|listed| regex.matches(&listed.transactional_id)));
+    if let Some(pattern) = request.transactional_id_pattern.as_deref().filter(|pattern| !pattern.is_empty()) {
+        let all = std::mem::take(&mut response.transaction_states);
+        let keep = |listed| response.transaction_states.push(listed);
+        if broker.groups.for_each_match(pattern, all, |it| it.transactional_id.as_str(), keep).await.is_err() {
+            response.error_code = ErrorCode::INVALID_REGULAR_EXPRESSION.0;
+        }
     }
     let unknown = states.into_iter().filter(|state| !kedge_protocol::transaction_states::NAMES.contains(state));
     response.unknown_state_filters = unknown.map(str::to_owned).collect();

@@ -171,8 +171,9 @@ impl Refusable for UpdateFeaturesRequest {
         UpdateFeaturesResponse { error_code: error.0, error_message: Some(message.to_owned()), ..Default::default() }
     }
 
+    /// A controller that lacks version 2 may apply a part of several updates, which that version cannot report.
     fn forwarded_version(&self, api_version: i16) -> i16 {
-        api_version.min(1)
+        if self.feature_updates.len() > 1 && !self.validate_only { api_version } else { api_version.min(1) }
     }
 
     /// Version 2 has no result for each feature.

@@ -14,7 +14,7 @@ use super::{
     GroupCoordinator,
     consumer::{MatchedPatterns, Matches, Refusal, pattern_in},
 };
-use crate::name_regex::NameRegex;
+use crate::name_regex::{NameRegex, RegexError};
 
 /// How long one pattern is matched before the next one gets its turn.
 const TIME_SLICE: Duration = Duration::from_millis(5);
@@ -52,23 +52,40 @@ impl GroupCoordinator {
         may_see: &(dyn Fn(&str) -> bool + Sync),
     ) -> BTreeSet<String> {
         let mut names = BTreeSet::new();
+        let found = |name: &String| {
+            if may_see(name) {
+                names.insert(name.clone());
+            }
+        };
         // Only a pattern that another implementation has stored fails here. Its member gets the error when it sends the pattern again.
-        let Ok(mut regex) = self.in_turn(|| NameRegex::new(pattern)).await else { return names };
-        let mut remaining: Vec<&String> = topics.by_name.keys().collect();
-        while !remaining.is_empty() {
+        let _ = self.for_each_match(pattern, topics.by_name.keys().collect(), |name| name.as_str(), found).await;
+        names
+    }
+
+    /// Calls `found` with each item whose name matches. Every pattern that a client sends has to take its turn here.
+    pub async fn for_each_match<T>(
+        &self,
+        pattern: &str,
+        items: Vec<T>,
+        name: impl Fn(&T) -> &str,
+        mut found: impl FnMut(T),
+    ) -> Result<(), RegexError> {
+        let mut regex = self.in_turn(|| NameRegex::new(pattern)).await?;
+        let mut remaining = items.into_iter();
+        while remaining.len() > 0 {
             let slice = || {
                 let deadline = Instant::now() + TIME_SLICE;
                 while Instant::now() < deadline
-                    && let Some(name) = remaining.pop()
+                    && let Some(item) = remaining.next()
                 {
-                    if regex.matches(name) && may_see(name) {
-                        names.insert(name.clone());
+                    if regex.matches(name(&item)) {
+                        found(item);
                     }
                 }
             };
             self.in_turn(slice).await;
         }
-        names
+        Ok(())
     }
 
     async fn in_turn<R>(&self, work: impl FnOnce() -> R) -> R {

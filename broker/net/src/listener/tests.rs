@@ -9,9 +9,9 @@ use std::{
 
 use bytes::Bytes;
 use kedge_protocol::{
-    ApiKey, Message,
+    ApiKey, ErrorCode, Message,
     messages::{
-        ProduceRequest,
+        ApiVersionsRequest, ProduceRequest,
         produce_request::{PartitionProduceData, TopicProduceData},
     },
     wire::{Encoder, Records},
@@ -126,6 +126,27 @@ async fn requests_that_come_at_once_are_all_answered_wherever_a_read_ends() {
 
 /// KAFKA-14698: what a node does not serve was logged at every request.
 #[tokio::test]
+async fn a_client_that_expects_another_node_is_answered_and_disconnected() {
+    let mut apis = ApiTable::new();
+    apis.identify_as("cluster", 1);
+    let listener = serve(apis, Arc::default()).await;
+    let mut socket = TcpStream::connect(listener.local_address).await.unwrap();
+    for (node_id, expected) in [(1, ErrorCode::NONE), (2, ErrorCode::REBOOTSTRAP_REQUIRED)] {
+        let request = ApiVersionsRequest { cluster_id: Some("cluster".to_owned()), node_id, ..own_identity() };
+        let mut body = Encoder::new();
+        // The header has no tagged fields.
+        body.raw(&[0]);
+        request.encode(5, &mut body).unwrap();
+        socket.write_all(&request_with(ApiKey::API_VERSIONS.0, 5, &body.into_bytes())).await.unwrap();
+        let mut response = vec![0; socket.read_u32().await.unwrap() as usize];
+        socket.read_exact(&mut response).await.unwrap();
+        assert_eq!(response[4..6], expected.0.to_be_bytes());
+    }
+    let end = tokio::time::timeout(Duration::from_secs(20), socket.read(&mut [0])).await;
+    assert_eq!(end.expect("the connection is closed").unwrap(), 0);
+}
+
+#[tokio::test]
 async fn what_is_not_served_is_counted_and_leaves_no_line() {
     let lines = LinesForTest::default();
     let _guard = lines.capture();
@@ -180,7 +201,13 @@ async fn ranges_of_files_go_by_sendfile_and_the_rest_is_copied() {
     let client = TcpStream::connect(socket.local_addr().unwrap());
     let (client, accepted) = tokio::join!(client, socket.accept());
     let (mut client, (accepted, _)) = (client.unwrap(), accepted.unwrap());
-    let reply = Reply { parts: parts.into(), is_elsewhere: false, summary: Default::default(), charge: None };
+    let reply = Reply {
+        parts: parts.into(),
+        is_elsewhere: false,
+        is_wrong_node: false,
+        summary: Default::default(),
+        charge: None,
+    };
     let mut stream = Stream::Plain(accepted);
     let sent = write_reply(&mut stream, reply, Duration::from_secs(20)).await.unwrap();
     assert_eq!(sent, SentBytes { copied: 3, by_sendfile: 5 });

@@ -42,6 +42,8 @@ fn their_options_work() {
         "7 out of 7 operation(s) failed",
     );
     assert!(!has_group_version());
+    let refused = features("upgrade --feature eligible.leader.replicas.version=1");
+    assert!(refused.stderr.contains("No feature was upgraded") && refused.stdout.is_empty(), "{}", refused.stdout);
     expect("FeatureCommand", "--bootstrap-server SERVERS upgrade --feature group.version=1", "was upgraded to 1");
     wait_for("the higher level", has_group_version);
 

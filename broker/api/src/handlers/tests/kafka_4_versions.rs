@@ -161,6 +161,9 @@ async fn features_change_together_or_not_at_all() {
             });
         UpdateFeaturesRequest { feature_updates: updates.to_vec(), ..Default::default() }
     };
+    let single = UpdateFeaturesRequest { feature_updates: request(1).feature_updates.split_off(1), ..request(1) };
+    assert_eq!([single.forwarded_version(2), request(1).forwarded_version(2)], [1, 2]);
+    assert_eq!(ErrorCode(node.ask(2, &single).await.unwrap().error_code), ErrorCode::INVALID_UPDATE_VERSION);
     let results = node.ask(1, &request(1)).await.unwrap().results;
     assert_eq!(
         results.iter().map(|it| ErrorCode(it.error_code)).collect::<Vec<_>>(),

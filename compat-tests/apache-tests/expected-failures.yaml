@@ -139,6 +139,14 @@
       - FetchRequestTest#testDownConversionWithConnectionFailure
 
 - kind: difference
+  reason: Under a quorum, Kedge also offers request versions of Kafka 4.
+  fails_with:
+    "Fetch(1): 0 to 18 [usable: 17]":
+      - BrokerApiVersionsCommandTest#checkBrokerApiVersionCommandOutput[2]
+    "expected: <4> but was: <5>":
+      - ApiVersionsRequestTest#testApiVersionsRequestWithUnsupportedVersion[2,3]
+
+- kind: difference
   reason: A follower gets no down-converted records.
   fails_with:
     "expected: <NONE> but was: <UNSUPPORTED_VERSION>":
@@ -238,8 +246,6 @@
 - kind: limit
   reason: Without group.version=1, Kedge does not offer the consumer protocol, and closes a connection that uses it.
   fails_with:
-    "ConsumerGroupHeartbeat(68): UNSUPPORTED,>":
-      - BrokerApiVersionsCommandTest#checkBrokerApiVersionCommandOutput[2]
     "java.io.EOFException (from ConsumerGroupDescribeRequestsTest.scala:49)":
       - ConsumerGroupDescribeRequestsTest#testConsumerGroupDescribeWithZookeeperCluster
     "java.io.EOFException (from ConsumerGroupHeartbeatRequestTest.scala:368)":

@@ -29,7 +29,7 @@ pub enum RegexError {
 
 /// A compiled expression.
 #[derive(Debug)]
-pub enum NameRegex {
+pub(crate) enum NameRegex {
     /// A small expression.
     Lazy(Box<hybrid::dfa::DFA>, Box<hybrid::dfa::Cache>),
     /// A large one.
@@ -38,7 +38,7 @@ pub enum NameRegex {
 
 impl NameRegex {
     /// Compiles an expression, within the limits.
-    pub fn new(pattern: &str) -> Result<NameRegex, RegexError> {
+    pub(crate) fn new(pattern: &str) -> Result<NameRegex, RegexError> {
         let pattern = translate(pattern);
         let ascii = syntax::Config::new().unicode(false).utf8(false).octal(true);
         let limit = Some(MEMORY_BYTES_MAX);
@@ -64,7 +64,7 @@ impl NameRegex {
     }
 
     /// Whether the whole name matches.
-    pub fn matches(&mut self, name: &str) -> bool {
+    pub(crate) fn matches(&mut self, name: &str) -> bool {
         let input = Input::new(name).anchored(Anchored::Yes);
         // A search cannot fail: there are no quit bytes, and the lazy DFA may clear its cache any number of times.
         let found = match self {

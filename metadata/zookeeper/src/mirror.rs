@@ -51,8 +51,8 @@ use kedge_metadata_state::{
     image::TopicImage,
 };
 use kedge_metadata_store::{
-    Claim, ClaimError, Claimant, CommitError, ControllerZnodes, Held, KRaftEpoch, LoadError, Mirror, MirrorPlan,
-    Outcome, PartitionPad, Position, Progress, ZooKeeperListing,
+    Claim, ClaimError, Claimant, CommitError, ControllerZnodes, KRaftEpoch, LoadError, Mirror, MirrorPlan, Outcome,
+    PartitionPad, Position, Progress, ZooKeeperListing,
 };
 use tokio::sync::Mutex;
 
@@ -67,7 +67,7 @@ use crate::{
     member::create_top_level,
     plan::{PlanError, PlanInput, PlanMode, plan, schedule},
     reader::Reader,
-    store::{can_hold, now_ms},
+    store::{is_holdable, now_ms},
     takeover::{create_placeholder, depose, epoch_of, release},
     tree::{self, DecodedZnodes, Tree},
     zk::{Op, Zk, ZkError, ZkEvents},
@@ -230,7 +230,7 @@ impl ZooKeeperMirror {
     ) -> Result<Vec<Outcome>, CommitError> {
         let mut state = self.state.lock().await;
         let mut outcomes: Vec<Outcome> = Vec::new();
-        for record in wanted.records.iter().filter(|record| can_hold(record) == Held::No) {
+        for record in wanted.records.iter().filter(|record| !is_holdable(record)) {
             outcomes.push(Outcome::NotHeld(Box::new(record.clone())));
         }
         for _ in 0..ATTEMPTS_MAX {
@@ -249,8 +249,7 @@ impl ZooKeeperMirror {
             };
             // Computed from the shadow and not from `wanted.records`, so that it also repairs missed and external
             // writes.
-            let records =
-                diff_holdable(&before, &wanted.image, DiffScope::Shared, &|record| can_hold(record) != Held::No);
+            let records = diff_holdable(&before, &wanted.image, DiffScope::Shared, &is_holdable);
             let mut delta = Delta::new(&before);
             delta.replay_all(&records).expect("a difference replays");
             let (mut after, touched) = delta.apply();

@@ -10,12 +10,10 @@ use kedge_migration::{
 };
 use kedge_raft::recovery::StoredMetadata;
 use kedge_tree_reader::Summary;
+use kedge_zookeeper::store::is_holdable;
 use tokio::time::{Instant, sleep};
 
-use crate::{
-    Controller, Error, rules,
-    zookeeper::{ZooKeeper, can_hold},
-};
+use crate::{Controller, Error, rules, zookeeper::ZooKeeper};
 
 /// An idle quorum appends a record twice a second, and dual-write records each one in `/migration`.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
@@ -112,8 +110,9 @@ impl Quorum {
         if let Err(written_offset) = reached {
             // One of the differences may be what dual-write cannot get past.
             let proof = self.zookeeper.compare(&summary, &before.image, false);
-            let problems =
-                [rules::stalled(written_offset, end_offset)].into_iter().chain(rules::losses(&before.image, can_hold));
+            let problems = [rules::stalled(written_offset, end_offset)]
+                .into_iter()
+                .chain(rules::losses(&before.image, is_holdable));
             let proof = Some(Proof { verdict: Verdict::NotComparable, ..proof });
             return Ok(Finding { proof, problems: problems.collect(), ..Finding::default() });
         }
@@ -128,7 +127,7 @@ impl Quorum {
         let mut finding = Finding::compared(self.zookeeper.compare(&summary, &after.image, moved));
         finding.problems.extend(match is_finalizing {
             true => rules::left_behind(&after.image, summary.brokers.keys().copied()),
-            false => rules::losses(&after.image, can_hold),
+            false => rules::losses(&after.image, is_holdable),
         });
         Ok(finding)
     }
@@ -198,7 +197,7 @@ impl Quorum {
             return Finding::default();
         }
         let mut finding = Finding::compared(self.zookeeper.compare(summary, &log.image, false));
-        finding.problems.extend(rules::losses(&log.image, can_hold));
+        finding.problems.extend(rules::losses(&log.image, is_holdable));
         finding
     }
 }

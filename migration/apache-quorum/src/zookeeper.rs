@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use kedge_inspect::tree::{self, Place};
-use kedge_metadata_state::{Image, Record};
-use kedge_metadata_store::{Held, apache_quorum::Epochs};
+use kedge_metadata_state::Image;
+use kedge_metadata_store::apache_quorum::Epochs;
 use kedge_migration::verify::{self, Proof};
 use kedge_security::{
     ListenerKeys,
@@ -14,17 +14,12 @@ use kedge_tree_reader::Summary;
 use kedge_zookeeper::{
     ExistingChroot,
     apache_quorum::{self, ReadHold},
-    store,
 };
 
 use crate::{Error, rules};
 
 /// How long a read that fails is repeated.
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
-
-pub(crate) fn can_hold(record: &Record) -> bool {
-    store::can_hold(record) != Held::No
-}
 
 pub(crate) struct ZooKeeper {
     place: Place,

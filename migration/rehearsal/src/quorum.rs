@@ -20,7 +20,7 @@ use kedge_metadata_state::{
     BrokerId, Image, Record, TopicIdPartition, Touched, history::Issuer, image::ControllerRegistration,
     metadata_version::supported_features, undo::UndoFacts,
 };
-use kedge_metadata_store::{CommitReply, Held, KRaftEpoch, Mirror, Position, RefusedRegistration};
+use kedge_metadata_store::{CommitReply, KRaftEpoch, Mirror, Position, RefusedRegistration};
 use kedge_migration::{
     decide::{Command, Settings},
     node_api::{MigrationStatus, NodeReply, NodeRequest},
@@ -32,7 +32,7 @@ use kedge_migration::{
 };
 use kedge_net::clock::{Clock as _, SystemClock};
 use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftNodeConfig, RaftRpc, RaftTransport, TransportError};
-use kedge_zookeeper::{ZooKeeperMirror, store::can_hold};
+use kedge_zookeeper::{ZooKeeperMirror, store::is_holdable};
 use parking_lot::Mutex;
 use tempfile::TempDir;
 use tokio::time::sleep;
@@ -106,10 +106,7 @@ impl Quorum {
             clock: Arc::new(|| SystemClock.now_ms()),
             crash: Arc::new(|_| {}),
         };
-        let settings = Settings {
-            full_diff_ms: NEVER.as_secs() as i64 * 1000,
-            ..Settings::new(node_id, |record| can_hold(record) != Held::No)
-        };
+        let settings = Settings { full_diff_ms: NEVER.as_secs() as i64 * 1000, ..Settings::new(node_id, is_holdable) };
         let cluster_id = copy.cluster_id.clone();
         let (migration, _) = runtime::start(MigrationConfig { cluster_id: cluster_id.clone(), settings, ports, feed });
         let quorum = Quorum { controller, migration, voter, cluster_id, _directory: directory };

@@ -92,7 +92,7 @@ fn fetch(
         return Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS);
     }
     let image = broker.image.load().image;
-    let admit = |topic: &'_ OffsetFetchRequestTopics| {
+    let admit = |topic: &OffsetFetchRequestTopics| {
         let name = match context.api_version >= FIRST_TOPIC_ID_VERSION {
             true => &image.topics.by_id.get(&topic.topic_id).ok_or(ErrorCode::UNKNOWN_TOPIC_ID)?.name,
             false => &topic.name,
@@ -110,7 +110,7 @@ fn fetch(
         let found = match asked {
             Some(asked) => offsets.some(asked, names),
             None => offsets.all(|topic| {
-                // An offset can outlive its topic, for which this version has no name.
+                // An offset can outlive its topic, and then has no ID to be listed under.
                 (context.api_version < FIRST_TOPIC_ID_VERSION || offsets.image.topics.get(topic).is_some())
                     && context.would_authorize(Operation::Describe, Resource::Topic(topic))
             }),

@@ -28,14 +28,8 @@ impl ApiTable {
                 Err(error) => {
                     return Handled::Close(format!("cannot parse ApiVersions v{}: {error}", context.api_version));
                 }
-                Ok(request) if context.api_version >= 3 && !is_software_identity_valid(&request) => {
-                    (context.api_version, self.api_versions(ErrorCode::INVALID_REQUEST, false, &|_| false))
-                }
-                Ok(request) if request.cluster_id.is_some() != (request.node_id != NO_NODE) => {
-                    (context.api_version, self.api_versions(ErrorCode::INVALID_REQUEST, false, &|_| false))
-                }
-                Ok(request) if self.is_other_than_expected(&request) => {
-                    (context.api_version, self.api_versions(ErrorCode::REBOOTSTRAP_REQUIRED, false, &|_| false))
+                Ok(request) if let Some(error) = self.refusal(context.api_version, &request) => {
+                    (context.api_version, self.api_versions(error, false, &|_| false))
                 }
                 Ok(request) => {
                     let is_kedge = request.client_software_name == KEDGE_SOFTWARE;
@@ -50,9 +44,14 @@ impl ApiTable {
         finish::<ApiVersionsRequest>(api_version, context.correlation_id, response.into(), bill)
     }
 
-    fn is_other_than_expected(&self, request: &ApiVersionsRequest) -> bool {
-        let both = self.identity.as_ref().zip(request.cluster_id.as_ref());
-        both.is_some_and(|((cluster_id, node_id), expected)| (cluster_id, *node_id) != (expected, request.node_id))
+    fn refusal(&self, api_version: i16, request: &ApiVersionsRequest) -> Option<ErrorCode> {
+        let has_only_one_id = request.cluster_id.is_some() != (request.node_id != NO_NODE);
+        if has_only_one_id || (api_version >= 3 && !is_software_identity_valid(request)) {
+            return Some(ErrorCode::INVALID_REQUEST);
+        }
+        let (cluster_id, node_id) = self.identity.as_ref()?;
+        let is_other = request.cluster_id.as_ref()? != cluster_id || request.node_id != *node_id;
+        is_other.then_some(ErrorCode::REBOOTSTRAP_REQUIRED)
     }
 
     fn api_versions(&self, error: ErrorCode, is_kedge: bool, include: &dyn Fn(ApiKey) -> bool) -> ApiVersionsResponse {

@@ -26,7 +26,7 @@ use kedge_config::KafkaConfig;
 use kedge_controller_shell::{balance::BalanceHandle, crash_points, runtime::ControllerHandle};
 use kedge_inspect::{apache, brokers, connections, tree::Place};
 use kedge_metadata_state::{BrokerId, Record, TimestampMs, history::Issuer};
-use kedge_metadata_store::{ClaimError, CommitReply, Held, KRaftEpoch, RefusedRegistration, ReplicaProgress};
+use kedge_metadata_store::{ClaimError, CommitReply, KRaftEpoch, RefusedRegistration, ReplicaProgress};
 use kedge_migration::{
     apache_brokers::{ApacheBroker, ApacheFindings},
     codes,
@@ -42,7 +42,9 @@ use kedge_migration::{
 use kedge_net::{blocking::may_block, connector::SharedConnector, node_api};
 use kedge_protocol::batch::BatchIter;
 use kedge_raft::RaftNode;
-use kedge_zookeeper::{ExistingChroot, identity::OwnCluster, mirror::LogSince, read_as_it_is, store::can_hold, znodes};
+use kedge_zookeeper::{
+    ExistingChroot, identity::OwnCluster, mirror::LogSince, read_as_it_is, store::is_holdable, znodes,
+};
 use tokio::{runtime::Handle, sync::watch, task::JoinSet, time::timeout};
 use tracing::{error, warn};
 
@@ -105,7 +107,7 @@ pub(crate) fn start(
     };
     let migration = MigrationConfig {
         cluster_id: nodes.cluster_id.clone(),
-        settings: Settings::new(config.node_id, |record| can_hold(record) != Held::No),
+        settings: Settings::new(config.node_id, is_holdable),
         ports,
         feed: commits.feed.clone(),
     };

@@ -1,7 +1,7 @@
 //! Keeps `min.insync.replicas` as it is when Apache Kafka 4 enables eligible leader replicas (KIP-966).
 //!
 //! That feature allows only one value for all brokers. Its upgrade deletes each broker's dynamic value. If there is no cluster-wide
-//! default, it stores that of the *controller's* file, which is usually 1, and which then overrides the brokers' files
+//! default, it stores that of the *controller's* file, which can be lower, and which then overrides the brokers' files
 //! (`ConfigurationControlManager.maybeGenerateElrSafetyRecords`). Records would be acknowledged by fewer replicas, and nobody would be
 //! told. If every broker has the same value, storing that first changes nothing, and leaves the upgrade nothing to change. If they differ,
 //! any choice either weakens a broker's partitions or can stop their producers, so the operator has to make it.

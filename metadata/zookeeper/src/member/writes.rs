@@ -11,7 +11,7 @@ use kedge_metadata_state::{
     image::{ConfigResource, ConfigResourceType, SecurityImage},
     records::{ConfigRecord, MetadataRecord},
 };
-use kedge_metadata_store::{CommitError, Held, Outcome, Position, Unit};
+use kedge_metadata_store::{CommitError, Outcome, Position, Unit};
 
 use super::Actor;
 use crate::{
@@ -20,7 +20,7 @@ use crate::{
     reader::Reader,
     retrying::Retrying,
     security,
-    store::can_hold,
+    store::is_holdable,
     tree::{self, Tree},
     zk::{CreateKind, Op, Zk, ZkError},
     znodes::{self, Subject},
@@ -143,7 +143,7 @@ fn security_change(record: &Record, known: &SecurityImage) -> Result<Subject, Ou
     if let MetadataRecord::RemoveAccessControlEntry(removed) = change {
         return known.acls.get(&removed.id).map(Subject::of_acl).ok_or(Outcome::Conflict { now: Vec::new() });
     }
-    let subject = Subject::of(change).filter(|_| can_hold(record) != Held::No);
+    let subject = Subject::of(change).filter(|_| is_holdable(record));
     subject.ok_or_else(|| Outcome::NotHeld(Box::new(record.clone())))
 }
 

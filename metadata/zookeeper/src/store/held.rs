@@ -54,6 +54,11 @@ pub fn can_hold(record: &Record) -> Held {
     }
 }
 
+/// Whether ZooKeeper can hold the record in any way.
+pub fn is_holdable(record: &Record) -> bool {
+    can_hold(record) != Held::No
+}
+
 fn held(is_held: bool) -> Held {
     if is_held { Held::Exactly } else { Held::No }
 }

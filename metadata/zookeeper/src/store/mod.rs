@@ -42,7 +42,7 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-pub use self::held::can_hold;
+pub use self::held::{can_hold, is_holdable};
 use self::{
     claim::{Claim, claim},
     unseen::UnseenWrites,

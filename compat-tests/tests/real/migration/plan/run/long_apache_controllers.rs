@@ -46,6 +46,12 @@ fn kill(cluster: &Hooked, id: i32) {
     }
 }
 
+fn restart_active_controller(cluster: &Hooked, zookeeper: &ZooKeeperEnsemble) {
+    let leader = number(&znode(zookeeper, "/controller").unwrap(), "brokerid") as i32;
+    kill(cluster, leader);
+    cluster.hook("start", leader);
+}
+
 fn assert_on_zookeeper(cluster: &Hooked, zookeeper: &ZooKeeperEnsemble, topic: &str) {
     assert_eq!(znode(zookeeper, "/migration"), None);
     assert_eq!(number(&znode(zookeeper, "/controller").unwrap(), "kraftControllerEpoch"), -1);
@@ -103,9 +109,7 @@ fn each_phase_is_taken_back_and_a_difference_stops_both_ways() {
     cluster.run("--approve finalize", 3, "orders segment.ms");
     assert_eq!(CONTROLLERS.map(|id| cluster.starts(id)), [starts; 3]);
     // As the message advises.
-    let leader = number(&znode(&zookeeper, "/controller").unwrap(), "brokerid") as i32;
-    kill(&cluster, leader);
-    cluster.hook("start", leader);
+    restart_active_controller(&cluster, &zookeeper);
     wait_for("the repair", || !znode(&zookeeper, "/config/topics/orders").unwrap_or_default().contains("segment.ms"));
     cluster.run("--approve finalize,first-kafka-4", 5, "--approve other-kafka-4");
     cluster.run("--back", 3, "ends at the step finalize");
@@ -180,9 +184,7 @@ fn cause_fault(cluster: &Hooked, zookeeper: &mut ZooKeeperEnsemble, random: &mut
 /// Does what the last message of a paused run asks for.
 fn follow_advice(cluster: &Hooked, zookeeper: &ZooKeeperEnsemble, message: &str) {
     if message.contains("Restart the active controller") && !message.contains("The controllers run again") {
-        let leader = number(&znode(zookeeper, "/controller").unwrap(), "brokerid") as i32;
-        kill(cluster, leader);
-        cluster.hook("start", leader);
+        restart_active_controller(cluster, zookeeper);
     }
     // A broker exits if ZooKeeper still has the session of its killed process.
     for id in cluster.node_ids() {

@@ -142,8 +142,8 @@ codes! {
         "Correct what is shown for each broker, and restart the brokers that you changed.";
     pub QUORUM_STATE_NONE 301 Block, "the quorum was created in KRaft mode",
         "The controllers were first started without zookeeper.metadata.migration.enable=true. Such a quorum cannot \
-         take over a ZooKeeper cluster once it holds brokers, topics or configs.",
-        "A cluster that already runs on this quorum needs no migration. If the quorum is unused, set \
+         take over a ZooKeeper cluster once it holds brokers, topics or configs, or a level of Kafka 4.",
+        "A cluster that already runs on this quorum needs no migration. If it is unused and at release 3.9, set \
          zookeeper.metadata.migration.enable=true and zookeeper.connect on every controller and restart it. \
          Otherwise, format new controllers with these settings.";
     pub(crate) CONTROLLER_NOT_READY 302 Block, "controllers that are not ready for a migration",
@@ -345,9 +345,9 @@ codes! {
         "Check the address and its chroot, or name an unused chroot. If the undo has begun, run kedge migrate undo \
          --cancel first.";
     pub(crate) UNDO_FEATURES_ENABLED 615 Block, "features that ZooKeeper mode does not support",
-        "These features were enabled after the finalization. Consumers that use the consumer group protocol would \
-         stop after a rollback.",
-        "Move such consumers to group.protocol=classic, then run kedge features downgrade --feature NAME=0. If the \
+        "These levels were raised after the finalization. Clients that rely on them, such as consumers with the consumer \
+         group protocol, would stop after a rollback. A metadata.version of 23 or more rules out an undo for good.",
+        "Move such consumers to group.protocol=classic, then run kedge features downgrade --release-version 3.9. If the \
          undo has begun, run kedge migrate undo --cancel first.";
     pub(crate) UNDO_NODES_UNFIT 616 Block, "nodes that cannot take part in an undo",
         "Every controller, and every running broker without process.roles, must connect to ZooKeeper again. The \

@@ -28,7 +28,6 @@ use kedge_metadata_state::{
     BrokerId, Image,
     apache_4::{self, READ_ONLY_RETENTION, SEGMENT_SIZE_KEYS},
     image::{BrokerRegistration, CORDONED_LOG_DIRS, ConfigResource, ConfigResourceType, Endpoint, ZkMigrationState},
-    metadata_version::GROUP_VERSION_FEATURE,
     undo,
 };
 use serde::{Deserialize, Serialize};
@@ -157,17 +156,18 @@ pub fn metadata_problems(image: &Image) -> Vec<Problem> {
     for (resource, values) in &image.configs.by_resource {
         let Some(owner) = name_of(resource) else { continue };
         for (key, value) in values.iter() {
-            if let Some(code) = config_problem(key, value) {
+            let is_known_cordon =
+                key == CORDONED_LOG_DIRS && image.features.metadata_version_or_default().is_cordoning_supported();
+            if let Some(code) = config_problem(key, value).filter(|_| !is_known_cordon) {
                 configs.entry(code).or_default().push(format!("{owner} ({key}={value})"));
             }
         }
     }
-    let group_version = image.features.finalized_levels.get(GROUP_VERSION_FEATURE);
     let apache_4_brokers = image.cluster.brokers.values().filter(|broker| apache_4::is_apache_kafka_4(broker));
     let mut problems = vec![
         Problem::new(codes::HANDOVER_NOT_FINALIZED, unfinished),
         Problem::new(codes::HANDOVER_MIXED_CLUSTER, apache_4_brokers.map(|it| format!("broker {}", it.broker_id))),
-        Problem::new(codes::HANDOVER_GROUP_VERSION, group_version.map(|level| format!("group.version={level}"))),
+        Problem::new(codes::HANDOVER_GROUP_VERSION, image.features.levels_of_kafka_4()),
     ];
     problems.extend(configs.into_iter().map(|(code, places)| Problem::new(code, places)));
     problems.retain(|problem| problem.count > 0);
@@ -267,7 +267,7 @@ mod tests {
 
     fn finalized() -> Image {
         let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
-        image.features.metadata_version = Some(MetadataVersion::LATEST);
+        image.features.metadata_version = Some(MetadataVersion::KAFKA_3_9);
         image.features.zk_migration_state = ZkMigrationState::PostMigration;
         image
     }
@@ -357,7 +357,7 @@ mod tests {
     #[test]
     fn the_consumer_protocol_is_reported() {
         let mut image = finalized();
-        image.features.finalized_levels.insert(GROUP_VERSION_FEATURE.to_owned(), 1);
+        image.features.finalized_levels.insert("group.version".to_owned(), 1);
         assert_eq!(codes_of(&metadata_problems(&image)), [813]);
     }
 

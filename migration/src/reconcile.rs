@@ -88,7 +88,7 @@ pub struct CopyPlan {
 pub fn copy_ahead(raft: &Image, tree: &Image) -> Result<Vec<Vec<Record>>, CopyError> {
     let target =
         Image { next_producer_id: raft.next_producer_id, security: raft.security.clone(), ..copy_target(raft, tree) };
-    let mut batches = chunk(content(raft, &target), &[], raft.features.metadata_version_or_latest())?;
+    let mut batches = chunk(content(raft, &target), &[], raft.features.metadata_version_or_default())?;
     batches.retain(|records| !records.is_empty());
     Ok(batches)
 }
@@ -123,7 +123,7 @@ pub fn copy(raft: &Image, tree: &Image, facts_after: MigrationFacts) -> Result<C
         SidecarRecord::Migration(facts_after).into(),
         MetadataRecord::EndTransaction(EndTransactionRecord::default()).into(),
     ];
-    Ok(CopyPlan { batches: chunk(records, &end, raft.features.metadata_version_or_latest())?, content_records })
+    Ok(CopyPlan { batches: chunk(records, &end, raft.features.metadata_version_or_default())?, content_records })
 }
 
 /// The image that the quorum must have after the copy.

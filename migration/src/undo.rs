@@ -221,10 +221,9 @@ impl UndoFindings {
     }
 }
 
-/// A ZooKeeper controller knows no feature but `metadata.version`.
+/// A ZooKeeper controller knows no feature, and ZooKeeper has no place for the records of Kafka 4.
 pub(crate) fn enabled_features(image: &Image) -> Problem {
-    let levels = image.features.finalized_levels.iter();
-    Problem::new(codes::UNDO_FEATURES_ENABLED, levels.map(|(name, level)| format!("{name}={level}")))
+    Problem::new(codes::UNDO_FEATURES_ENABLED, image.features.levels_of_kafka_4())
 }
 
 fn is_finalized(image: &Image) -> bool {

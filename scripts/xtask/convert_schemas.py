@@ -31,9 +31,16 @@ UNSTABLE_KEYS = {76, 77, 78, 79, 83, 84, 85, 86, 87}
 # These APIs also get the versions of NEWER_KAFKA. Kedge's own clients send the newest version that the codec has.
 NEWER_APIS = ["Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "ApiVersions", "DescribeLogDirs",
               "DeleteGroups", "AlterPartitionReassignments", "Vote", "UpdateFeatures", "DescribeCluster", "ListTransactions",
-              "ConsumerGroupHeartbeat", "ConsumerGroupDescribe"]
+              "ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "Produce", "EndTxn", "WriteTxnMarkers", "TxnOffsetCommit",
+              "BrokerHeartbeat"]
+# These records also get the fields of NEWER_KAFKA.
+NEWER_RECORDS = ["RegisterBrokerRecord", "BrokerRegistrationChangeRecord", "TransactionLogValue"]
+# Only NEWER_KAFKA has these.
+NEW_MESSAGES = ["UnregisterControllerRequest", "UnregisterControllerResponse", "ClearElrRecord", "UnregisterControllerRecord"]
 # Only a quorum reads this tagged field of Fetch 18. It would make every partition of a fetch larger in memory.
 OMITTED_TAGS = {"HighWatermark"}
+# Tagged fields that NEWER_KAFKA has added to an existing version.
+LATER_TAGS = {"PreviousProducerId", "NextProducerId", "ClientTransactionVersion"}
 
 CONTROL_RECORDS = ["LeaderChangeMessage", "SnapshotHeaderRecord", "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"]
 GROUP_RECORDS = ["OffsetCommitKey", "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue"]
@@ -63,11 +70,7 @@ LAZY = {
     "AlterPartitionRequest": {"Topics"},
 }
 
-# Not in 3.9's definitions: the marker of a finished transaction was hand-coded there, ClearElrRecord came with 4.0.
-EXTRA_METADATA = [{
-    "name": "ClearElrRecord", "type": "metadata", "apiKey": 28, "validVersions": "0", "flexibleVersions": "0+",
-    "fields": [{"name": "TopicName", "type": "string", "versions": "0+"}],
-}]
+# Kafka 3.9 has no definition of a transaction marker.
 EXTRA_CONTROL = [{
     "name": "EndTxnMarker", "type": "data", "validVersions": "0", "flexibleVersions": "none",
     "fields": [{"name": "Version", "type": "int16", "versions": "0+"},
@@ -117,14 +120,14 @@ def add_newer_fields(fields: list[dict], newer_fields: list[dict], last_version:
     position = 0
     for newer in newer_fields:
         names = [field["name"] for field in fields]
-        first, last = bounds(newer["versions"])
+        first, last = bounds(newer.setdefault("versions", newer.get("taggedVersions")))
         if newer["name"] in names:
             position = names.index(newer["name"]) + 1
             field = fields[position - 1]
             if last_version <= last < bounds(field["versions"])[1]:
                 field.update(versions=f"{bounds(field['versions'])[0]}-{last}", ignorable=newer.get("ignorable"))
             add_newer_fields(field.get("fields", []), newer.get("fields", []), last_version)
-        elif first > last_version and newer["name"] not in OMITTED_TAGS:
+        elif (first > last_version or newer["name"] in LATER_TAGS) and newer["name"] not in OMITTED_TAGS:
             fields.insert(position, newer)
             position += 1
 
@@ -191,14 +194,17 @@ def write(name, definitions):
         # Kafka 4.1 added this field.
         last = "  expireTimestamp int64 1 default=-1 ignorable\n"
         text = text.replace(last, last + "  topicId uuid 4+ tag=0 ignorable\n")
-    releases = f"{KAFKA} and {NEWER_KAFKA}" if definitions[0]["name"].removesuffix("Request") in NEWER_APIS else KAFKA
+    newer = NEWER_APIS + NEWER_RECORDS + NEW_MESSAGES
+    has_newer = any(d["name"] in newer or d["name"].removesuffix("Request") in newer for d in definitions)
+    releases = f"{KAFKA} and {NEWER_KAFKA}" if has_newer else KAFKA
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {releases}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 
 def main():
     definitions, newer = load_definitions(KAFKA), load_definitions(NEWER_KAFKA)
-    for name in [api + kind for api in NEWER_APIS for kind in ["Request", "Response"]]:
+    for name in [api + kind for api in NEWER_APIS for kind in ["Request", "Response"]] + NEWER_RECORDS:
         add_newer_versions(definitions[name], newer[name])
+    definitions |= {name: newer[name] for name in NEW_MESSAGES}
     SCHEMAS.mkdir(parents=True, exist_ok=True)
     for old in SCHEMAS.glob("*.schema"):
         old.unlink()
@@ -207,7 +213,7 @@ def main():
     for key in sorted(requests.keys() - UNSTABLE_KEYS):
         api = requests[key]["name"].removesuffix("Request")
         write(f"api_{key:02}_{snake(api)}.schema", [requests[key], responses[key]])
-    metadata = [d for d in definitions.values() if d["type"] == "metadata"] + EXTRA_METADATA
+    metadata = [d for d in definitions.values() if d["type"] == "metadata"]
     write("metadata_records.schema", sorted((d for d in metadata if "apiKey" in d), key=lambda d: d["apiKey"]))
     write("control_records.schema", [definitions[n] for n in CONTROL_RECORDS] + EXTRA_CONTROL)
     write("group_records.schema", [definitions[n] for n in GROUP_RECORDS])

@@ -42,7 +42,8 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
         leader_imbalance_per_broker_percentage: config.leader_imbalance_per_broker_percentage,
         zookeeper_metadata_migration_enable: config.zookeeper_metadata_migration_enable,
         inter_broker_listener_name: push_listener_name(config),
-        bootstrap_metadata_version: MetadataVersion::LATEST,
+        bootstrap_metadata_version: MetadataVersion::KAFKA_3_9,
+        bootstrap_features: Default::default(),
         bootstrap_scram_users: Vec::new(),
         has_password_encoder_secret: config
             .all_values

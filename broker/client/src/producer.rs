@@ -390,6 +390,7 @@ fn request(settings: &ProducerSettings, topic: &str, batches: &[Batch]) -> Produ
         topic_data: vec![TopicProduceData {
             name: topic.to_owned(),
             partition_data: batches.iter().map(data).collect(),
+            ..Default::default()
         }],
     }
 }

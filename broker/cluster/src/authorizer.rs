@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use kedge_authorizer::{Acls, Decision, Policy, Requester, Rule, host_text};
 use kedge_metadata_state::{
+    Image,
     acl::{Operation, PatternType, Permission, ResourceType},
-    image::SecurityImage,
 };
 use kedge_net::context::{Authorizer, Principal, RequestContext, Resource};
 use parking_lot::RwLock;
@@ -56,12 +56,15 @@ impl AclAuthorizer {
     }
 
     /// Follows the ACLs of an image. Costs what has changed.
-    pub fn update(&self, SecurityImage { acls, .. }: &SecurityImage) {
+    pub fn update(&self, image: &Image) {
+        let acls = &image.security.acls;
+        let matches_ranges = image.features.metadata_version_or_default().is_cidr_acl_supported();
         // Cheap: the index is made of persistent maps. No request waits for the change.
         let mut next = self.acls.read().clone();
-        if next.by_id().ptr_eq(acls) {
+        if next.by_id().ptr_eq(acls) && next.matches_ranges == matches_ranges {
             return;
         }
+        next.matches_ranges = matches_ranges;
         next.update(acls);
         *self.acls.write() = next;
     }
@@ -188,9 +191,9 @@ mod tests {
             operation: Operation::Write.code(),
             permission_type: permission.code(),
         };
-        let mut security = SecurityImage::default();
-        security.acls.insert(acl.id, acl);
-        authorizer.update(&security);
+        let mut image = Image::empty(kedge_metadata_state::Dialect::ZOOKEEPER);
+        image.security.acls.insert(acl.id, acl);
+        authorizer.update(&image);
         Arc::new(authorizer)
     }
 

@@ -184,8 +184,12 @@ impl Lifecycle {
         want_fence: bool,
         want_shut_down: bool,
     ) -> Result<kedge_replica::link::HeartbeatReply, LinkError> {
+        let published = self.image.load();
+        let tells_cordon =
+            published.image.features.metadata_version_or_default().is_cordoning_supported() && !want_fence;
         let heartbeat = Heartbeat {
-            current_metadata_offset: self.image.load().stamp.metadata_offset,
+            current_metadata_offset: published.stamp.metadata_offset,
+            cordoned_log_dirs: tells_cordon.then(|| self.replicas.logs().cordoned_directories()),
             want_fence,
             want_shut_down,
             offline_log_dirs: self.replicas.offline_directories(),

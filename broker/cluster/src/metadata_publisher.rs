@@ -149,7 +149,7 @@ impl Publisher {
         let after = if touched.is_empty() { before.clone() } else { Arc::new(image) };
         // The ACLs are in force before any request can see the resources that they protect.
         if let Some(authorizer) = &self.authorizer {
-            authorizer.update(&after.security);
+            authorizer.update(&after);
         }
         self.image.store(Published { image: after.clone(), stamp });
         if !touched.is_empty() && *self.is_loaded.borrow() {

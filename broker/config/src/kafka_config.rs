@@ -402,6 +402,9 @@ kafka_config! {
         /// The dashboard shows topic names and principals, and `/v1/migration` shows who gave each command.
         kedge_dashboard_show_names: bool = "kedge.dashboard.show.names", "false", ANY, ReadOnly;
 
+        /// The log directories that get no new replicas, separated by commas, or `*` for all.
+        cordoned_log_dirs: String = "cordoned.log.dirs", "", ANY, PerBroker;
+
         /// The active controller rebalances partitions automatically.
         kedge_balance_enable: bool = "kedge.balance.enable", "false", ANY, ClusterWide;
         /// How far a broker may be from its fair share before anything moves.

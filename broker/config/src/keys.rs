@@ -151,7 +151,7 @@ const OTHER_KEYS: &[KeySpec] = &[
         Boolean,
         Some("false"),
         ReadOnly,
-        Later("eligible leader replicas (KIP-966) are not supported"),
+        NoEffect("the feature eligible.leader.replicas.version replaces it"),
     ),
     key("group.coordinator.append.linger.ms", Int, Some("10"), ReadOnly, NEW_GROUPS),
     key(

@@ -74,6 +74,28 @@ pub(crate) fn parse_versioned<M: Message>(value: Bytes) -> Result<M, DecodeError
 /// A producer id and its epoch.
 pub type Producer = (i64, i16);
 
+/// The `transaction.version` by which a producer works. Its requests' versions show that, whatever the cluster's level is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum TransactionVersion {
+    /// Levels 0 and 1: the producer adds its partitions itself, and keeps its epoch.
+    #[default]
+    V0 = 0,
+    /// The leaders add the partitions, and the end of each transaction raises the epoch (KIP-890).
+    V2 = 2,
+}
+
+impl TransactionVersion {
+    /// The version at a feature level.
+    pub fn at_level(level: i16) -> TransactionVersion {
+        TransactionVersion::of_request(level, TransactionVersion::V2 as i16)
+    }
+
+    /// The version of a request, given the first version of its API that has V2.
+    pub fn of_request(api_version: i16, first_with_v2: i16) -> TransactionVersion {
+        if api_version >= first_with_v2 { TransactionVersion::V2 } else { TransactionVersion::V0 }
+    }
+}
+
 /// What ends a transaction in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Marker {
@@ -83,9 +105,16 @@ pub struct Marker {
     pub is_commit: bool,
     /// The leader epoch of the partition of `__transaction_state`: a partition refuses markers of an earlier coordinator.
     pub coordinator_epoch: i32,
+    /// With V2, the producer's epoch is above that of the transaction.
+    pub version: TransactionVersion,
 }
 
 impl Marker {
+    /// What the log has to check when it appends the marker.
+    pub fn guard(&self) -> Option<Guard> {
+        (self.version == TransactionVersion::V2).then_some(Guard::EndsEarlierEpoch)
+    }
+
     /// The marker as a control batch.
     pub fn batch(&self, wall_ms: i64) -> Bytes {
         let mut batch = in_transaction(self.producer).control();

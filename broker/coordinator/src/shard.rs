@@ -485,7 +485,7 @@ fn batch_of<Then>(writes: &[Write<Then>], wall_ms: i64) -> Guarded {
     let (mut batch, guard) = match writes[0].framing {
         Framing::Plain => (BatchBuilder::new(0), None),
         Framing::Transactional(producer, guard) => (in_transaction(producer), guard),
-        Framing::Marker(marker) => return (marker.batch(wall_ms), None),
+        Framing::Marker(marker) => return (marker.batch(wall_ms), marker.guard()),
     };
     for record in writes.iter().flat_map(|write| &write.records) {
         record.append_to(&mut batch, wall_ms);

@@ -120,6 +120,12 @@ pub enum ProducerStateError {
         /// The producer.
         producer_id: i64,
     },
+    /// A late copy of a marker of `transaction.version` 2, after the producer has begun its next transaction.
+    #[error("the transaction marker for producer {producer_id} belongs to a transaction before the open one")]
+    LateMarker {
+        /// The producer.
+        producer_id: i64,
+    },
     /// A transaction marker of an older coordinator.
     #[error(
         "the transaction marker for producer {producer_id} has coordinator epoch {coordinator_epoch}, but the \
@@ -139,7 +145,9 @@ impl ProducerStateError {
     /// The Kafka error code of a Produce response.
     pub fn error_code(&self) -> ErrorCode {
         match self {
-            ProducerStateError::InvalidProducerEpoch { .. } => ErrorCode::INVALID_PRODUCER_EPOCH,
+            ProducerStateError::InvalidProducerEpoch { .. } | ProducerStateError::LateMarker { .. } => {
+                ErrorCode::INVALID_PRODUCER_EPOCH
+            }
             ProducerStateError::OutOfOrderSequence { .. } => ErrorCode::OUT_OF_ORDER_SEQUENCE_NUMBER,
             ProducerStateError::InvalidTxnState { .. } => ErrorCode::INVALID_TXN_STATE,
             // Every client retries this error, and the retry is verified with the coordinator again.
@@ -298,6 +306,12 @@ impl ProducerState {
         self.producers.get(&producer_id).is_some_and(|entry| entry.current_txn_start_offset.is_some())
     }
 
+    /// The same for one of this epoch.
+    pub fn is_open_in(&self, producer_id: i64, producer_epoch: i16) -> bool {
+        let entry = self.producers.get(&producer_id);
+        entry.is_some_and(|entry| entry.current_txn_start_offset.is_some() && entry.producer_epoch == producer_epoch)
+    }
+
     /// The first offset and the producer ID of each open transaction.
     pub(crate) fn open_transactions(&self) -> impl Iterator<Item = (i64, i64)> {
         self.ongoing.iter().map(|(first_offset, producer_id)| (*first_offset, *producer_id))
@@ -356,6 +370,16 @@ impl ProducerState {
                 coordinator_epoch: marker.coordinator_epoch,
                 current_epoch: entry.coordinator_epoch,
             });
+        }
+        Ok(())
+    }
+
+    /// Checks that a marker of `transaction.version` 2 does not end a transaction of its own epoch. The highest epoch
+    /// cannot be raised, so a marker may end a transaction that has it.
+    pub fn admit_as_next_epoch(&self, header: &BatchHeader) -> Result<(), ProducerStateError> {
+        let BatchHeader { producer_id, producer_epoch, .. } = *header;
+        if self.is_open_in(producer_id, producer_epoch) && producer_epoch < i16::MAX {
+            return Err(ProducerStateError::LateMarker { producer_id });
         }
         Ok(())
     }

@@ -4,6 +4,10 @@
 //! for ever. A leader takes a [`Guard`], asks the coordinator, and appends only if no marker has arrived in between.
 //! The guard has to be taken first. If the transaction ended between the coordinator's answer and a later guard, the
 //! batch would open a new one that nobody ends.
+//!
+//! With `transaction.version` 2, each transaction has its own epoch, and its markers carry the next one. The producer
+//! learns that epoch before the markers are written, so its next batch often arrives first. Such a marker cannot end a
+//! transaction of its own epoch, and therefore leaves the guards of that epoch valid.
 
 use std::collections::BTreeMap;
 
@@ -18,6 +22,8 @@ pub enum Guard {
     Open,
     /// Valid once the coordinator has confirmed that the partition belongs to the transaction.
     ToVerify(u64),
+    /// For a marker of `transaction.version` 2, which may end only a transaction of an earlier epoch.
+    EndsEarlierEpoch,
 }
 
 #[derive(Debug, Default)]
@@ -68,8 +74,11 @@ impl Verifications {
 
     /// Notes an appended batch. A transactional one has opened or ended its transaction, which revokes the guards that
     /// were taken before.
-    pub(crate) fn appended(&mut self, header: &BatchHeader) {
-        if header.is_transactional() {
+    pub(crate) fn appended(&mut self, header: &BatchHeader, guard: Option<Guard>) {
+        let is_of_next = |known: &Verification| known.producer_epoch == header.producer_epoch;
+        let is_spared =
+            guard == Some(Guard::EndsEarlierEpoch) && self.by_producer.get(&header.producer_id).is_some_and(is_of_next);
+        if header.is_transactional() && !is_spared {
             self.by_producer.remove(&header.producer_id);
         }
     }

@@ -70,6 +70,7 @@ const PERMISSIONS: &[(ApiKey, &[Permission])] = &[
     (ApiKey::UNREGISTER_BROKER, &[(Alter, Cluster)]),
     (ApiKey::ADD_RAFT_VOTER, &[(Alter, Cluster)]),
     (ApiKey::REMOVE_RAFT_VOTER, &[(Alter, Cluster)]),
+    (ApiKey::UNREGISTER_CONTROLLER, &[(Alter, Cluster)]),
     (ApiKey::LIST_CLIENT_METRICS_RESOURCES, &[(DescribeConfigs, Cluster)]),
     // Users and what they may do.
     (ApiKey::DESCRIBE_ACLS, &[(Describe, Cluster)]),

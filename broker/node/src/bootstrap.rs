@@ -1,10 +1,13 @@
 //! `bootstrap.checkpoint`: the records that the first controller of an empty metadata log starts the cluster with, a snapshot in
 //! the metadata log directory (Kafka's `BootstrapDirectory`). Written by `kedge storage format` and by Apache's.
 
-use std::{io, path::Path};
+use std::{collections::BTreeMap, io, path::Path};
 
 use bytes::Bytes;
-use kedge_metadata_state::{Image, MetadataVersion, TimestampMs, metadata_version::METADATA_VERSION_FEATURE};
+use kedge_metadata_state::{
+    Image, MetadataVersion, TimestampMs,
+    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
+};
 use kedge_protocol::{
     Message,
     batch::{BatchBuilder, BatchIter, ControlType},
@@ -53,17 +56,24 @@ pub enum BootstrapError {
 pub struct Bootstrap {
     /// The level of its metadata.
     pub metadata_version: MetadataVersion,
+    /// The levels of the other features that are above 0.
+    pub features: BTreeMap<String, i16>,
     /// Users that can authenticate before anybody could add them.
     pub scram_users: Vec<UserScramCredentialRecord>,
 }
 
 impl Default for Bootstrap {
     fn default() -> Self {
-        Bootstrap { metadata_version: MetadataVersion::LATEST, scram_users: Vec::new() }
+        Bootstrap::at(MetadataVersion::LATEST)
     }
 }
 
 impl Bootstrap {
+    /// A cluster at this level, with Kafka's default levels for its other features.
+    pub fn at(metadata_version: MetadataVersion) -> Bootstrap {
+        Bootstrap { metadata_version, features: metadata_version.default_features(), scram_users: Vec::new() }
+    }
+
     /// What a formatted directory asks for; the newest level if it has no such file, as in Kafka.
     pub fn read(metadata_log_dir: &Path) -> Result<Bootstrap, BootstrapError> {
         let file = metadata_log_dir.join(BOOTSTRAP_CHECKPOINT);
@@ -78,11 +88,14 @@ impl Bootstrap {
     /// The same for a controller whose metadata log has this image. The file is not used once the log has a `metadata.version`.
     pub fn read_if_needed(metadata_log_dir: &Path, image: &Image) -> Result<Bootstrap, BootstrapError> {
         match (Bootstrap::read(metadata_log_dir), image.features.metadata_version) {
-            (Err(BootstrapError::Damaged { path, problem }), Some(metadata_version)) => {
+            (
+                Err(BootstrapError::Damaged { path, problem } | BootstrapError::Unsupported { path, what: problem }),
+                Some(metadata_version),
+            ) => {
                 tracing::warn!(
                     "ignoring {path}: {problem}. The metadata log exists already, so you can delete this file"
                 );
-                Ok(Bootstrap { metadata_version, scram_users: Vec::new() })
+                Ok(Bootstrap::at(metadata_version))
             }
             (read, _) => read,
         }
@@ -95,10 +108,9 @@ impl Bootstrap {
 }
 
 fn encode(bootstrap: &Bootstrap, now_ms: TimestampMs) -> Vec<u8> {
-    let feature = MetadataRecord::FeatureLevel(FeatureLevelRecord {
-        name: METADATA_VERSION_FEATURE.to_owned(),
-        feature_level: bootstrap.metadata_version.feature_level(),
-    });
+    let version = (METADATA_VERSION_FEATURE.to_owned(), bootstrap.metadata_version.feature_level());
+    let levels = std::iter::once(version).chain(bootstrap.features.clone());
+    let features = levels.map(|(name, feature_level)| MetadataRecord::from(FeatureLevelRecord { name, feature_level }));
     let users = bootstrap.scram_users.iter().cloned().map(MetadataRecord::UserScramCredential);
     let control = |base_offset, control_type, value: &[u8]| {
         let mut batch = BatchBuilder::new(base_offset).partition_leader_epoch(0).control();
@@ -108,12 +120,12 @@ fn encode(bootstrap: &Bootstrap, now_ms: TimestampMs) -> Vec<u8> {
     let header = SnapshotHeaderRecord { version: 0, last_contained_log_timestamp: 0 };
     let footer = SnapshotFooterRecord { version: 0 };
     let mut data = BatchBuilder::new(1).partition_leader_epoch(0);
-    for record in std::iter::once(feature).chain(users) {
+    for record in features.chain(users) {
         let mut frame = Vec::new();
         record.encode_frame(0, &mut frame).expect("these records have version 0");
         data.append(now_ms, None, Some(&frame), &[]);
     }
-    let end_offset = 2 + bootstrap.scram_users.len() as i64;
+    let end_offset = 2 + (bootstrap.features.len() + bootstrap.scram_users.len()) as i64;
     [
         control(0, ControlType::SnapshotHeader, &encoded(&header)),
         data.build(),
@@ -131,7 +143,11 @@ fn encoded(message: &impl Message) -> Vec<u8> {
 fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
     let damaged = |problem: String| BootstrapError::Damaged { path: path.to_owned(), problem };
     let unsupported = |what: String| BootstrapError::Unsupported { path: path.to_owned(), what };
-    let (mut found, mut scram_users) = (None, Vec::new());
+    let (mut found, mut features, mut scram_users) = (None, BTreeMap::new(), Vec::new());
+    let supported = supported_features();
+    let is_supported = |it: &FeatureLevelRecord| {
+        supported.get(&it.name).is_some_and(|(_, highest)| (1..=*highest).contains(&it.feature_level))
+    };
     for batch in BatchIter::new(snapshot) {
         let batch = batch.map_err(|error| damaged(error.to_string()))?;
         batch.validate_crc().map_err(|error| damaged(error.to_string()))?;
@@ -159,6 +175,9 @@ fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
                 }
                 // Kafka 3.9 names the features of dynamic quorums and of transactions with level 0, which means none.
                 MetadataRecord::FeatureLevel(level) if level.feature_level == 0 => {}
+                MetadataRecord::FeatureLevel(level) if is_supported(&level) && level.name != KRAFT_VERSION_FEATURE => {
+                    features.insert(level.name, level.feature_level);
+                }
                 MetadataRecord::FeatureLevel(level) => {
                     return Err(unsupported(format!(
                         "feature {} at level {} is not supported",
@@ -173,7 +192,7 @@ fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
         }
     }
     let metadata_version = found.ok_or_else(|| damaged("the file does not set metadata.version".to_owned()))?;
-    Ok(Bootstrap { metadata_version, scram_users })
+    Ok(Bootstrap { metadata_version, features, scram_users })
 }
 
 #[cfg(test)]
@@ -203,7 +222,7 @@ mod tests {
     #[test]
     fn the_file_is_apaches_byte_for_byte() {
         for (index, (written_at_ms, apache)) in APACHE_BOOTSTRAP.into_iter().enumerate() {
-            let checkpoint = Bootstrap::default().encode(written_at_ms);
+            let checkpoint = Bootstrap::at(MetadataVersion::KAFKA_3_9).encode(written_at_ms);
             let batch = BatchIter::new(&checkpoint).nth(index).unwrap().unwrap();
             let hex: String = batch.bytes.iter().map(|byte| format!("{byte:02x}")).collect();
             assert_eq!(hex, apache, "batch {index}");
@@ -214,10 +233,10 @@ mod tests {
     fn a_directory_starts_with_what_it_was_formatted_with() {
         let dir = tempfile::tempdir().unwrap();
         assert_eq!(Bootstrap::read(dir.path()).unwrap().metadata_version, MetadataVersion::LATEST, "no file");
-        for level in 17..=21 {
+        for level in 17..=33 {
             let user = |name: &str| UserScramCredentialRecord { name: name.to_owned(), ..Default::default() };
             let metadata_version = MetadataVersion::from_level(level).unwrap();
-            let bootstrap = Bootstrap { metadata_version, scram_users: vec![user("a"), user("b")] };
+            let bootstrap = Bootstrap { scram_users: vec![user("a"), user("b")], ..Bootstrap::at(metadata_version) };
             std::fs::write(dir.path().join(BOOTSTRAP_CHECKPOINT), bootstrap.encode(5)).unwrap();
             assert_eq!(Bootstrap::read(dir.path()).unwrap(), bootstrap);
         }
@@ -241,7 +260,7 @@ mod tests {
         let ours = || level(METADATA_VERSION_FEATURE, 21);
         assert_eq!(
             problem(&file(&[level(METADATA_VERSION_FEATURE, 14)])),
-            "FILE: metadata.version is 14, but Kedge supports only 17 (3.7-IV2) to 21 (3.9-IV0); format the directory \
+            "FILE: metadata.version is 14, but Kedge supports only 17 (3.7-IV2) to 33 (4.4-IV2); format the directory \
              with a supported --release-version"
         );
         assert_eq!(

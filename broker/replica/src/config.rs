@@ -31,6 +31,8 @@ pub struct ReplicaConfig {
     pub log_defaults: LogConfig,
     /// `min.insync.replicas`.
     pub min_insync_replicas: usize,
+    /// `cordoned.log.dirs`.
+    pub cordoned_log_dirs: String,
     /// `unclean.leader.election.enable`.
     pub allows_unclean_elections: bool,
     /// `kedge.log.comparison.timeout.ms`. None if there is no limit.
@@ -110,6 +112,7 @@ impl ReplicaConfig {
                 retention_ms: config.kedge_truncated_records_retention_ms,
                 retention_bytes: config.kedge_truncated_records_retention_bytes,
             },
+            cordoned_log_dirs: config.cordoned_log_dirs.clone(),
             verifies_transactions: config.transaction_partition_verification_enable,
             pipelines_without_idempotence: config.kedge_pipeline_without_idempotence_enable,
             forwards_produce: config.kedge_produce_forwarding_enable,

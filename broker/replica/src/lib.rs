@@ -240,6 +240,7 @@ impl ReplicaManager {
         clock: SharedClock,
     ) -> ReplicaManager {
         let context = Arc::new(ReplicaContext::new(&config, clock, link, connector, image));
+        log_dirs::cordon(&logs, &config, &context.image());
         let fetchers = Arc::new(Fetchers::new(context.clone(), config.clone()));
         let leaders =
             ConnectionPool::new(context.connector.clone(), &config.inter_broker_listener_name, RELAY_CLIENT_ID);

@@ -65,6 +65,8 @@ pub struct Heartbeat {
     pub want_shut_down: bool,
     /// Log directories that failed since the last heartbeat.
     pub offline_log_dirs: Vec<Uuid>,
+    /// Log directories that get no new replicas. None while the metadata has no place for them.
+    pub cordoned_log_dirs: Option<Vec<Uuid>>,
     /// How many replicas have failed by themselves since the start. Only a ZooKeeper-mode controller is told this way.
     pub failed_replicas: u64,
 }

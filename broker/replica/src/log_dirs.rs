@@ -11,8 +11,13 @@ use std::{
     time::Duration,
 };
 
+use kedge_config_schema::list_parts;
 use kedge_log::{LogError, PartitionLog, TopicPartition};
 use kedge_metadata_state::{Authority, TopicIdPartition};
+use kedge_metadata_state::{
+    Image,
+    image::{CORDONED_LOG_DIRS, ConfigResourceType},
+};
 use kedge_net::blocking::{elsewhere, may_block};
 use kedge_protocol::{ErrorCode, Uuid};
 use parking_lot::{Mutex, MutexGuard};
@@ -84,6 +89,13 @@ impl DirectoryMoves {
     }
 }
 
+/// Applies `cordoned.log.dirs`: this broker's dynamic config, or else that of its file.
+pub(crate) fn cordon(logs: &kedge_log::LogManager, config: &crate::ReplicaConfig, image: &Image) {
+    let own = image.configs.get(ConfigResourceType::Broker, &config.broker_id.to_string());
+    let value = own.and_then(|configs| configs.get(CORDONED_LOG_DIRS)).unwrap_or(&config.cordoned_log_dirs);
+    logs.cordon(|directory| list_parts(value).any(|part| part == "*" || Path::new(part) == directory));
+}
+
 impl ReplicaManager {
     /// Moves a replica to a log directory, named by its absolute path. One that is not here yet will be made there:
     /// REPLICA_NOT_AVAILABLE says so.
@@ -101,6 +113,9 @@ impl ReplicaManager {
         let (directory_id, is_online) = self.logs.directory_at(directory).ok_or(ErrorCode::LOG_DIR_NOT_FOUND)?;
         if !is_online {
             return Err(ErrorCode::KAFKA_STORAGE_ERROR);
+        }
+        if self.logs.cordoned_directories().contains(&directory_id) {
+            return Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT);
         }
         let image = self.context.image();
         let topic = image.topics.get(&topic_partition.topic);

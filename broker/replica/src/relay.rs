@@ -188,7 +188,11 @@ impl ReplicaManager {
             let data = PartitionProduceData { index: id.partition_id, records: Some(Records::Bytes(records.clone())) };
             topics.entry(name(id)).or_default().push(data);
         }
-        let topics = topics.into_iter().map(|(name, partition_data)| TopicProduceData { name, partition_data });
+        let topics = topics.into_iter().map(|(name, partition_data)| TopicProduceData {
+            name,
+            partition_data,
+            ..Default::default()
+        });
         let request = ProduceRequest {
             acks: required_acks,
             timeout_ms: timeout.min(REPLICATED_WITHIN).as_millis() as i32,

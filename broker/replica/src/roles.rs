@@ -582,6 +582,7 @@ impl ReplicaManager {
         if is_default_touched {
             self.context.throttles.set_rates(image, self.config.broker_id);
             self.logs.set_defaults(self.log_config(image, None));
+            crate::log_dirs::cordon(&self.logs, &self.config, image);
             for line in dynamic_configs::without_effect(old, image, self.config.broker_id) {
                 warn!("[Config] {line}");
             }

@@ -25,19 +25,20 @@ impl ReplicaManager {
     }
 
     /// The guard for a transactional batch, to be taken before its coordinator is asked. None if verification is turned
-    /// off.
+    /// off. That does not apply if the leader `adds_partition` to the transaction, as with `transaction.version` 2.
     pub fn guard(
         &self,
         id: TopicIdPartition,
-        (producer_id, producer_epoch): (i64, i16),
+        producer: (i64, i16),
         sequence: i32,
+        adds_partition: bool,
     ) -> Result<Option<Guard>, ErrorCode> {
         let image = self.context.image();
         let dynamic = broker_config(&image, self.config.broker_id, VERIFICATION);
-        let verifies =
-            dynamic.map_or(self.config.verifies_transactions, is_true) && !has_bug(PlantedBug::NobodyVerifies);
+        let verifies = adds_partition
+            || (dynamic.map_or(self.config.verifies_transactions, is_true) && !has_bug(PlantedBug::NobodyVerifies));
         let partition = self.find(id)?;
-        partition.with_leader(-1, |log, _, _| Ok(verifies.then(|| log.guard(producer_id, producer_epoch, sequence))))
+        partition.with_leader(-1, |log, _, _| Ok(verifies.then(|| log.guard(producer, sequence, adds_partition))))
     }
 
     /// The producers that a replica knows, whether it leads or follows.

@@ -1,7 +1,6 @@
 //! A broker as `kedge server` puts it together, in a process of its own.
 
 use std::{
-    collections::BTreeMap,
     fs,
     sync::{Arc, OnceLock},
     time::Duration,
@@ -19,8 +18,9 @@ use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, tra
 use kedge_log::{LogError, LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
+    image::cluster::STATIC_MIN_ISR_FEATURE,
     image::{BrokerRegistration, Endpoint},
-    metadata_version::METADATA_VERSION_FEATURE,
+    metadata_version::supported_features,
 };
 use kedge_metadata_store::{Registration, membership::Membership};
 use kedge_replica::{ImageCell, LinkCell, Linked, Published, ReplicaManager, SourceStamp};
@@ -187,11 +187,12 @@ fn registration(broker_id: BrokerId, logs: &LogManager) -> Registration {
         broker_epoch: BrokerEpoch::UNKNOWN_VALUE,
         incarnation_id: new_id(),
         listeners: vec![Endpoint { listener_name, host, port: own.port(), security_protocol: 0 }],
-        features: BTreeMap::from([(METADATA_VERSION_FEATURE.to_owned(), MetadataVersion::supported_levels())]),
+        features: supported_features().into_iter().chain([(STATIC_MIN_ISR_FEATURE.to_owned(), (0, 2))]).collect(),
         rack: None,
         fenced: true,
         in_controlled_shutdown: false,
         is_migrating_zk_broker: false,
+        cordoned_directories: None,
         directories: logs.online_directories(),
     };
     Registration { broker, jmx_port: -1, previous_broker_epoch: logs.previous_broker_epoch() }

@@ -207,9 +207,18 @@ pub(crate) async fn send(
     acks: i16,
     batch: &Bytes,
 ) -> Result<i64, Option<ErrorCode>> {
+    send_request(client, place, PRODUCE_VERSION, &produce_request(place, transactional_id, acks, batch)).await
+}
+
+/// The same for a [`produce_request`] in any version.
+pub(crate) async fn send_request(
+    client: &mut Client,
+    place: Place,
+    api_version: i16,
+    request: &ProduceRequest,
+) -> Result<i64, Option<ErrorCode>> {
     let (leader_id, _) = client.leader(place).await.ok_or(None)?;
-    let request = produce_request(place, transactional_id, acks, batch);
-    let result = base_offset(client.ask(leader_id, PRODUCE_VERSION, &request).await.ok());
+    let result = base_offset(client.ask(leader_id, api_version, request).await.ok());
     if result.is_err() {
         client.forget_leader(place);
     }
@@ -227,7 +236,11 @@ pub(crate) fn produce_request(
         transactional_id: transactional_id.map(str::to_owned),
         acks,
         timeout_ms: TIMEOUT.as_millis() as i32 / 2,
-        topic_data: vec![TopicProduceData { name: place.topic.to_owned(), partition_data: vec![data] }],
+        topic_data: vec![TopicProduceData {
+            name: place.topic.to_owned(),
+            partition_data: vec![data],
+            ..Default::default()
+        }],
     }
 }
 

@@ -20,7 +20,7 @@ use kedge_controller_shell::{
     runtime::{self as controller_runtime, CommitListener, ControllerConfig},
 };
 use kedge_metadata_state::{
-    Authority, BrokerId, Dialect, Image, MetadataVersion, TopicIdPartition, Touched,
+    Authority, BrokerId, Dialect, Image, MetadataVersion, Record, TopicIdPartition, Touched,
     metadata_version::METADATA_VERSION_FEATURE,
     records::{FeatureLevelRecord, MetadataRecord},
 };
@@ -52,10 +52,14 @@ pub(crate) struct Agreed {
 }
 
 /// Starts all controllers, in one process: none of them ever dies, but they hand over.
-pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64) -> (Process, Agreed) {
-    let feature_level = MetadataVersion::LATEST.feature_level();
-    let level = FeatureLevelRecord { name: METADATA_VERSION_FEATURE.to_owned(), feature_level };
-    let image = Image::from_records(Dialect::kraft(MetadataVersion::LATEST), &[MetadataRecord::from(level).into()]);
+pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64, has_kafka_4: bool) -> (Process, Agreed) {
+    let version = if has_kafka_4 { MetadataVersion::LATEST } else { MetadataVersion::KAFKA_3_9 };
+    let levels =
+        [(METADATA_VERSION_FEATURE.to_owned(), version.feature_level())].into_iter().chain(version.default_features());
+    let records = levels.map(|(name, feature_level)| {
+        Record::Metadata(MetadataRecord::from(FeatureLevelRecord { name, feature_level }))
+    });
+    let image = Image::from_records(Dialect::kraft(version), records);
     let agreed = Agreed {
         cluster: MemoryCluster::new(image.expect("a new cluster")),
         leader: Arc::new(watch::Sender::new(LeaderAndEpoch { leader_id: None, leader_epoch: 0 })),

@@ -57,6 +57,25 @@ fn every_transaction_ends_as_its_producer_was_told() {
     all_seeds_pass(How { has_transactions: true, ..How::default() }, seeds, &waypoints);
 }
 
+/// The race of `docs/decisions/transactions.md#consequences`.
+#[test]
+fn a_late_end_txn_ends_the_next_transaction_only_before_version_2() {
+    let how = How { has_transactions: true, has_kafka_4: true, ..How::default() };
+    let waypoints = ["is committed", "is aborted", "a late EndTxn meets Some(PRODUCER_FENCED"];
+    all_seeds_pass(how, 0..seed_count(3, SEEDS), &waypoints);
+    let failure = run(0, How { has_late_requests: true, ..how }).expect_err("the race").problem;
+    assert!(failure.contains("teller-1") || failure.contains("teller-3"), "{failure}");
+}
+
+#[test]
+fn eligible_leader_replicas_cost_no_acknowledged_record() {
+    let how = How { has_kafka_4: true, ..How::default() };
+    let of_data_loss = How { has_data_loss: true, has_partitions: true, ..how };
+    for how in [How { has_power_loss: true, ..how }, How { has_moves: true, ..how }, of_data_loss] {
+        all_seeds_pass(how, 0..seed_count(2, SEEDS), &[]);
+    }
+}
+
 #[test]
 fn pipelined_requests_keep_their_order_and_are_written_once() {
     let waypoints = ["has idempotent-pipelined", "fails behind a failed batch", "truncated", "dropped a duplicate"];

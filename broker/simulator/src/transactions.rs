@@ -1,9 +1,10 @@
-//! Transactional producers: they commit, abort, die in the middle, and send records after the end.
+//! Transactional producers: they commit, abort, die in the middle, and send records after the end. Those with
+//! `transaction.version` 2 also have their EndTxn requests delivered again, in the middle of the next transaction.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_protocol::{
-    ErrorCode, Request,
+    ApiKey, ErrorCode, Request,
     batch::BatchBuilder,
     messages::{
         AddOffsetsToTxnRequest, AddPartitionsToTxnRequest, EndTxnRequest, InitProducerIdRequest, OffsetFetchRequest,
@@ -18,10 +19,11 @@ use crate::{
     client::Client,
     groups::{PLACE, coordinator_of},
     ledger::Fate,
-    load::{Topic, send},
+    load::{PRODUCE_VERSION, Topic, produce_request, send_request},
     oracle::Place,
     site::BEGINNING_MS,
     witness::Witness,
+    world::How,
 };
 
 /// The second has no leader while its only broker is away, and coordinators go on meanwhile.
@@ -64,15 +66,31 @@ struct Producer {
     producer_id: i64,
     producer_epoch: i16,
     sequences: BTreeMap<Place, i32>,
+    has_version_2: bool,
+    has_late_requests: bool,
+    last_end: Option<EndTxnRequest>,
 }
 
 /// One transaction after the other. After anything but an orderly end it starts again, as a new process would.
-pub(crate) async fn produce(client: Client, witness: Arc<Witness>, index: i32) {
+pub(crate) async fn produce(client: Client, witness: Arc<Witness>, index: i32, how: How) {
     let place = |topic: usize, partition: i32| Place { topic: TOPICS[topic].name, partition: partition % 3 };
     let places = vec![place(0, index), place(index as usize % 2, index + 1)];
     let (id, coordinators, sequences) = (format!("teller-{index}"), BTreeMap::new(), BTreeMap::new());
-    let mut producer =
-        Producer { client, witness, id, places, coordinators, producer_id: -1, producer_epoch: -1, sequences };
+    let has_version_2 = how.has_kafka_4 && index % 2 == 0;
+    let has_late_requests = how.has_late_requests || has_version_2;
+    let mut producer = Producer {
+        client,
+        witness,
+        id,
+        places,
+        coordinators,
+        producer_id: -1,
+        producer_epoch: -1,
+        sequences,
+        has_version_2,
+        has_late_requests,
+        last_end: None,
+    };
     let mut goes_on = false;
     for number in 0.. {
         goes_on = (goes_on || producer.init().await.is_some()) && producer.transact(number).await.is_some();
@@ -93,6 +111,12 @@ impl Producer {
         match code {
             Some(ErrorCode::NONE) => return Some(true),
             Some(code) if FENCED.contains(&code) => self.witness.tell(format_args!("{} is fenced", self.id)),
+            // With version 2, that is the answer to a commit after the timeout.
+            Some(ErrorCode::INVALID_TXN_STATE)
+                if self.has_version_2 && what.to_string() == ApiKey::END_TXN.to_string() =>
+            {
+                self.witness.tell(format_args!("{} is fenced", self.id));
+            }
             Some(code) if !RETRIED.contains(&code) => self.witness.fail(format!("{} hears {code} of {what}", self.id)),
             _ => {
                 self.client.pause(40).await;
@@ -143,7 +167,9 @@ impl Producer {
         let sequence = *self.sequences.entry(place).or_default();
         let mut batch = BatchBuilder::new(0).producer(self.producer_id, self.producer_epoch, sequence).transactional();
         batch.append(BEGINNING_MS, None, Some(value.as_bytes()), &[]);
-        let sent = send(&mut self.client, place, Some(&self.id), -1, &batch.build()).await;
+        let request = produce_request(place, Some(&self.id), -1, &batch.build());
+        let api_version = if self.has_version_2 { 12 } else { PRODUCE_VERSION };
+        let sent = send_request(&mut self.client, place, api_version, &request).await;
         self.sequences.insert(place, sequence + i32::from(sent.is_ok()));
         sent.map_or_else(|code| code, |_| Some(ErrorCode::NONE))
     }
@@ -163,10 +189,12 @@ impl Producer {
             v3_and_below_topics: places.iter().map(topic).collect(),
             ..Default::default()
         };
-        self.call(TRANSACTION, 3, &add, |answer| {
-            answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
-        })
-        .await?;
+        if !self.has_version_2 {
+            self.call(TRANSACTION, 3, &add, |answer| {
+                answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+            })
+            .await?;
+        }
         for place in &places {
             loop {
                 let code = self.send(*place, &format!("{id}:{number}")).await;
@@ -177,6 +205,7 @@ impl Producer {
             }
         }
         self.commit_offset(number).await?;
+        self.repeat_last_end().await;
         if self.client.random.one_in(10) {
             self.witness.tell(format_args!("{id} dies in a transaction"));
             return None;
@@ -184,7 +213,8 @@ impl Producer {
         let committed = !self.client.random.one_in(3);
         note(if committed { Fate::Unknown } else { Fate::Aborted });
         let end = EndTxnRequest { transactional_id: id.clone(), producer_id, producer_epoch, committed };
-        self.call(TRANSACTION, 3, &end, |answer| answer.error_code).await?;
+        let ended = self.call(TRANSACTION, self.version_of_end(), &end, |answer| answer.error_code).await?;
+        self.last_end = self.has_late_requests.then_some(end);
         note(if committed { Fate::Committed } else { Fate::Aborted });
         self.witness.tell(format_args!("{id}:{number} is {}", if committed { "committed" } else { "aborted" }));
         if !committed && self.client.random.one_in(3) {
@@ -194,7 +224,25 @@ impl Producer {
             self.witness.tell(format_args!("a late record of {id} meets {code:?}"));
             return None;
         }
+        if self.has_version_2 {
+            (self.producer_id, self.producer_epoch) = (ended.producer_id, ended.producer_epoch);
+            self.sequences.clear();
+        }
         Some(())
+    }
+
+    /// That of EndTxn and TxnOffsetCommit.
+    fn version_of_end(&self) -> i16 {
+        if self.has_version_2 { 5 } else { 3 }
+    }
+
+    /// Delivers a copy of the previous transaction's EndTxn. The producer does not see the response.
+    async fn repeat_last_end(&mut self) {
+        if let (Some(end), Some(coordinator)) = (self.last_end.take(), self.coordinators.get(&TRANSACTION).copied()) {
+            let answer = self.client.ask(coordinator, self.version_of_end(), &end).await;
+            let code = answer.ok().map(|answer| ErrorCode(answer.error_code));
+            self.witness.tell(format_args!("a late EndTxn meets {code:?}"));
+        }
     }
 
     async fn commit_offset(&mut self, committed_offset: i64) -> Option<()> {
@@ -207,7 +255,9 @@ impl Producer {
         }
         let add =
             AddOffsetsToTxnRequest { transactional_id: id.clone(), producer_id, producer_epoch, group_id: id.clone() };
-        self.call(TRANSACTION, 3, &add, |answer| answer.error_code).await?;
+        if !self.has_version_2 {
+            self.call(TRANSACTION, 3, &add, |answer| answer.error_code).await?;
+        }
         let partition = TxnOffsetCommitRequestPartition {
             partition_index: PLACE.partition,
             committed_offset,
@@ -218,10 +268,16 @@ impl Producer {
             group_id: id,
             producer_id,
             producer_epoch,
-            topics: vec![TxnOffsetCommitRequestTopic { name: PLACE.topic.to_owned(), partitions: vec![partition] }],
+            topics: vec![TxnOffsetCommitRequestTopic {
+                name: PLACE.topic.to_owned(),
+                partitions: vec![partition],
+                ..Default::default()
+            }],
             ..Default::default()
         };
-        self.call(GROUP, 3, &commit, |answer| answer.topics[0].partitions[0].error_code).await.map(drop)
+        self.call(GROUP, self.version_of_end(), &commit, |answer| answer.topics[0].partitions[0].error_code)
+            .await
+            .map(drop)
     }
 
     /// Asks as a consumer that takes the partition over.

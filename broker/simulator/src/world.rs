@@ -213,7 +213,7 @@ impl World {
         let metadata = if how.is_on_zookeeper {
             Metadata::ZooKeeper(Ensemble::new(witness.clone(), apart))
         } else {
-            let (controllers, agreed) = quorum::start(&site, &witness, seed);
+            let (controllers, agreed) = quorum::start(&site, &witness, seed, how.has_kafka_4);
             Metadata::Quorum { agreed, controllers }
         };
         World {
@@ -374,7 +374,8 @@ impl World {
     fn begin_load(&mut self) {
         if self.how.has_transactions {
             for index in 0..transactions::PRODUCERS {
-                self.client("teller", |client, witness| transactions::produce(client, witness, index));
+                let how = self.how;
+                self.client("teller", |client, witness| transactions::produce(client, witness, index, how));
             }
             return self.read("early");
         }

@@ -12,7 +12,7 @@ use kedge_client::{
 };
 use kedge_protocol::{
     ErrorCode,
-    messages::{MetadataRequest, UnregisterBrokerRequest},
+    messages::{MetadataRequest, UnregisterBrokerRequest, UnregisterControllerRequest},
 };
 
 use super::{ToolError, block_on, connector_by, refusal};
@@ -37,6 +37,15 @@ pub enum ClusterCommand {
         #[arg(long)]
         force: bool,
     },
+    /// Unregisters a controller that has been removed permanently. Requires metadata.version 4.4-IV2.
+    UnregisterController {
+        /// How to reach the cluster.
+        #[command(flatten)]
+        bootstrap: Bootstrap,
+        /// ID of the controller to unregister.
+        #[arg(long, short, value_name = "ID")]
+        id: i32,
+    },
 }
 
 /// How to reach the cluster.
@@ -57,11 +66,13 @@ pub struct Bootstrap {
     controller_config: Option<PathBuf>,
 }
 
-/// Prints the cluster's id, or has a broker forgotten.
+/// Prints the cluster's id, or has a node forgotten.
 pub fn run(command: &ClusterCommand, out: &mut impl Write) -> Result<(), ToolError> {
     let (bootstrap, leaver) = match command {
         ClusterCommand::ClusterId(bootstrap) => (bootstrap, None),
-        ClusterCommand::Unregister { bootstrap, id, .. } => (bootstrap, Some(*id)),
+        ClusterCommand::Unregister { bootstrap, id, .. } | ClusterCommand::UnregisterController { bootstrap, id } => {
+            (bootstrap, Some(*id))
+        }
     };
     let is_forced = matches!(command, ClusterCommand::Unregister { force: true, .. });
     let for_controllers = bootstrap.controller_config.as_deref().filter(|_| bootstrap.bootstrap_controller.is_some());
@@ -75,6 +86,9 @@ pub fn run(command: &ClusterCommand, out: &mut impl Write) -> Result<(), ToolErr
     let text = block_on(first_answer(&servers, async |address| {
         let (cluster_id, mut node) = reach(&connector, address, endpoint_type, CLIENT_ID).await?;
         let Some(broker_id) = leaver else { return Ok(Ok(format!("Cluster ID: {cluster_id}\n"))) };
+        if let ClusterCommand::UnregisterController { id, .. } = command {
+            return unregister_controller(node, *id).await.map(Ok);
+        }
         if !is_forced && node.version::<UnregisterBrokerRequest>(ANY_VERSION).is_some() {
             if endpoint_type == CONTROLLERS {
                 eprintln!("Warning: only --bootstrap-server can check that broker {broker_id} has no replicas.");
@@ -97,6 +111,14 @@ async fn replica_count(node: &mut Peer, broker_id: i32) -> Result<usize, PeerErr
     let metadata = node.call(ANY_VERSION, |_| request, REQUEST_DEADLINE).await?;
     let partitions = metadata.topics.iter().flat_map(|topic| &topic.partitions);
     Ok(partitions.filter(|partition| partition.replica_nodes.contains(&broker_id)).count())
+}
+
+async fn unregister_controller(mut node: Peer, controller_id: i32) -> Result<String, ToolError> {
+    let answer = node.call(ANY_VERSION, |_| UnregisterControllerRequest { controller_id }, REQUEST_DEADLINE).await?;
+    match answer.error_code == ErrorCode::NONE.0 {
+        true => Ok(format!("Controller {controller_id} is no longer registered.\n")),
+        false => Err(refusal(answer.error_code, answer.error_message)),
+    }
 }
 
 async fn unregister(mut node: Peer, broker_id: i32) -> Result<String, ToolError> {

@@ -1,4 +1,4 @@
-//! `kedge features`: Kafka 3.9's `kafka-features.sh`.
+//! `kedge features`: Kafka's `kafka-features.sh`.
 
 mod min_isr;
 
@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use kedge_client::admin::{ANY_VERSION, AdminClient, Target, is_not_controller};
 use kedge_metadata_state::{
     MetadataVersion,
-    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
+    metadata_version::{ELR_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
 };
 use kedge_protocol::{
     ErrorCode,
@@ -23,7 +23,8 @@ use super::{Connection, ToolError, block_on, check};
 /// UpdateFeatures' `UpgradeType`.
 const UPGRADE: i8 = 1;
 const DOWNGRADE: i8 = 2;
-const ELR_FEATURE: &str = "eligible.leader.replicas.version";
+/// A Kedge controller names this command if it refuses eligible leader replicas only for want of the brokers' minimum.
+const PIN_COMMAND: &str = "kedge features pin-min-isr";
 /// The last version of UpdateFeatures that has a result for each feature.
 const LAST_VERSION_WITH_RESULTS: i16 = 1;
 
@@ -58,14 +59,32 @@ enum Command {
 #[command(arg_required_else_help = true)]
 struct Levels {
     /// A feature and its new level, such as group.version=1. Can be repeated.
-    #[arg(long, value_name = "NAME=LEVEL", value_parser = feature, required_unless_present = "metadata")]
+    #[arg(long, value_name = "NAME=LEVEL", value_parser = feature, required_unless_present_any = ["metadata", "release_version"])]
     feature: Vec<(String, i16)>,
     /// The new metadata.version, as a release such as 3.9 or 3.7-IV4.
     #[arg(long, value_name = "RELEASE", value_parser = release)]
-    metadata: Option<(String, i16)>,
+    metadata: Option<MetadataVersion>,
+    /// A release, such as 4.4, whose default levels every feature of Kedge gets, apart from kraft.version.
+    #[arg(long, value_name = "RELEASE", value_parser = release, conflicts_with_all = ["feature", "metadata"])]
+    release_version: Option<MetadataVersion>,
     /// Validates the change without applying it.
     #[arg(long)]
     dry_run: bool,
+}
+
+impl Levels {
+    /// The features to change. As in Kafka, an upgrade leaves out those that the release does not enable.
+    fn wanted(&self, is_upgrade: bool) -> Vec<(String, i16)> {
+        let version = self.metadata.or(self.release_version);
+        let mut wanted = Vec::from_iter(version.map(|it| (METADATA_VERSION_FEATURE.to_owned(), it.feature_level())));
+        if let Some(defaults) = self.release_version.map(MetadataVersion::default_features) {
+            let level_of = |name: String| (name.clone(), defaults.get(&name).copied().unwrap_or(0));
+            let levels = MetadataVersion::LATEST.default_features().into_keys().map(level_of);
+            wanted.extend(levels.filter(|(_, level)| *level > 0 || !is_upgrade));
+        }
+        wanted.extend(self.feature.iter().cloned());
+        wanted
+    }
 }
 
 fn feature(text: &str) -> Result<(String, i16), &'static str> {
@@ -74,9 +93,9 @@ fn feature(text: &str) -> Result<(String, i16), &'static str> {
     parsed.ok_or("expected NAME=LEVEL")
 }
 
-fn release(text: &str) -> Result<(String, i16), String> {
+fn release(text: &str) -> Result<MetadataVersion, String> {
     let known = || format!("expected a release from {} to {}", MetadataVersion::MIN, MetadataVersion::LATEST);
-    Ok((METADATA_VERSION_FEATURE.to_owned(), MetadataVersion::from_release(text).ok_or_else(known)?.feature_level()))
+    MetadataVersion::from_release(text).ok_or_else(known)
 }
 
 /// Prints the levels, or changes them.
@@ -120,8 +139,8 @@ async fn update(
     (upgrade_type, verb): (i8, &str),
     out: &mut impl Write,
 ) -> Result<(), ToolError> {
-    let wanted = levels.metadata.iter().chain(&levels.feature);
-    let updates = wanted.clone().map(|(name, level)| FeatureUpdateKey {
+    let wanted = levels.wanted(upgrade_type == UPGRADE);
+    let updates = wanted.iter().map(|(name, level)| FeatureUpdateKey {
         feature: name.clone(),
         max_version_level: *level,
         upgrade_type,
@@ -129,14 +148,15 @@ async fn update(
     });
     // A request is applied wholly or not at all. But Kedge changes kraft.version only in a request of its own.
     let (alone, together): (Vec<_>, Vec<_>) = updates.partition(|update| update.feature == KRAFT_VERSION_FEATURE);
-    let (count, mut done_count) = (wanted.count(), 0);
+    let (count, mut done_count) = (wanted.len(), 0);
     for feature_updates in [together, alone].into_iter().filter(|updates| !updates.is_empty()) {
         let request = UpdateFeaturesRequest { feature_updates, validate_only: levels.dry_run, ..Default::default() };
-        let enables_elr = |update: &FeatureUpdateKey| update.feature == ELR_FEATURE && update.max_version_level > 0;
+        let enables_elr =
+            |update: &FeatureUpdateKey| update.feature == ELR_VERSION_FEATURE && update.max_version_level > 0;
         if upgrade_type == UPGRADE && request.feature_updates.iter().any(enables_elr) {
             // An upgrade that will be refused must leave no config behind.
             let validated = send(client, &UpdateFeaturesRequest { validate_only: true, ..request.clone() }).await?;
-            if let Some(why) = refusal_of(&validated, ELR_FEATURE) {
+            if let Some(why) = refusal_of(&validated, ELR_VERSION_FEATURE).filter(|why| !why.contains(PIN_COMMAND)) {
                 return Err(ToolError(format!("No feature was upgraded. {why}")));
             }
             min_isr::pin(client, levels.dry_run, out).await?;
@@ -155,6 +175,13 @@ async fn update(
         if has_failed {
             return Err(ToolError(format!("{} out of {count} operation(s) failed.", count - done_count)));
         }
+    }
+    let is_final = |(name, level): &(String, i16)| {
+        let version = MetadataVersion::from_level(*level).filter(|_| name == METADATA_VERSION_FEATURE);
+        version.is_some_and(|version| version.lowest_downgrade() > MetadataVersion::KAFKA_3_9)
+    };
+    if upgrade_type == UPGRADE && wanted.iter().any(is_final) {
+        writeln!(out, "This metadata.version rules out kedge migrate undo, Apache Kafka 3 and Kedge 0.2.0 for good.")?;
     }
     Ok(())
 }

@@ -321,6 +321,7 @@ async fn abort(client: &mut AdminClient, args: &Abort) -> Result<(), ToolError> 
         topics: vec![WritableTxnMarkerTopic { name: topic.clone(), partition_indexes: vec![*partition] }],
         // No coordinator has a lower one, so none is fenced by it.
         coordinator_epoch: coordinator_epoch.max(0),
+        transaction_version: 0,
     };
     let code = |answer: &WriteTxnMarkersResponse| {
         let mut partitions =

@@ -169,7 +169,11 @@ impl Producer {
         batch.append(now_ms() as i64, None, Some(&[0; 100]), &[]);
         let batch = batch.build();
         let data = |index: &i32| PartitionProduceData { index: *index, records: Some(Records::Bytes(batch.clone())) };
-        let topic = TopicProduceData { name: topic.to_owned(), partition_data: partitions.iter().map(data).collect() };
+        let topic = TopicProduceData {
+            name: topic.to_owned(),
+            partition_data: partitions.iter().map(data).collect(),
+            ..Default::default()
+        };
         ProduceRequest { transactional_id: None, acks: -1, timeout_ms: 30_000, topic_data: vec![topic] }
     }
 }

@@ -38,7 +38,8 @@ pub fn reassign<'a>(
 /// With acks=all.
 pub fn produce(topic: &str, index: i32, batch: &[u8], timeout_ms: i32) -> ProduceRequest {
     let data = produce_request::PartitionProduceData { index, records: Some(Records::Bytes(batch.to_vec().into())) };
-    let topic = produce_request::TopicProduceData { name: topic.to_owned(), partition_data: vec![data] };
+    let topic =
+        produce_request::TopicProduceData { name: topic.to_owned(), partition_data: vec![data], ..Default::default() };
     ProduceRequest { transactional_id: None, acks: -1, timeout_ms, topic_data: vec![topic] }
 }
 

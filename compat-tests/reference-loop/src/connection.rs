@@ -86,7 +86,7 @@ fn produce(request: ProduceRequest, topic: &Topic) -> Result<ProduceResponse, En
             let base_offset = topic.append(data.index, &validate_crc(&batch)?, &batch)?;
             partition_responses.push(PartitionProduceResponse { index: data.index, base_offset, ..Default::default() });
         }
-        response.responses.push(TopicProduceResponse { name: written.name, partition_responses });
+        response.responses.push(TopicProduceResponse { name: written.name, partition_responses, ..Default::default() });
     }
     Ok(response)
 }
@@ -151,7 +151,7 @@ mod tests {
     fn request(batch: Bytes) -> ProduceRequest {
         let partition_data = vec![PartitionProduceData { index: 3, records: Some(Records::Bytes(batch)) }];
         ProduceRequest {
-            topic_data: vec![TopicProduceData { name: "t".to_owned(), partition_data }],
+            topic_data: vec![TopicProduceData { name: "t".to_owned(), partition_data, ..Default::default() }],
             ..Default::default()
         }
     }

@@ -48,6 +48,8 @@ pub struct Decision<'a> {
 /// The ACLs of an image, by who they are about.
 #[derive(Clone, Debug, Default)]
 pub struct Acls {
+    /// Whether a host in CIDR notation matches its addresses. Kafka 3 stores such a host, but it matches nobody there.
+    pub matches_ranges: bool,
     by_id: OrdMap<Uuid, AccessControlEntryRecord>,
     by_resource_type: OrdMap<ResourceType, ResourceTypeAcls>,
 }
@@ -173,7 +175,7 @@ impl Acls {
         let address = asker.address.to_canonical();
         let mut allowing = None;
         for entry in acls.about(asker).flat_map(|patterns| patterns.matching(name)).flatten() {
-            if !entry.host.matches(address) {
+            if !entry.host.matches(address, self.matches_ranges) {
             } else if entry.is_deny() && entry.names(operation) {
                 return Decision { is_allowed: false, rule: self.rule(entry) };
             } else if entry.allows(operation) {
@@ -206,7 +208,9 @@ impl Acls {
         let Some(acls) = self.by_resource_type.get(&resource_type) else { return false };
         let address = asker.address.to_canonical();
         let says = |entries: &[Entry], deny: bool| {
-            let mut named = entries.iter().filter(|entry| entry.host.matches(address) && entry.names(operation));
+            let mut named = entries
+                .iter()
+                .filter(|entry| entry.host.matches(address, self.matches_ranges) && entry.names(operation));
             named.any(|entry| entry.is_deny() == deny)
         };
         let is_denied = |entries: &Vec<Entry>| says(entries, true);

@@ -211,6 +211,7 @@ const BROKER_CONFIGS: &[ConfigKey] = &[
 
 /// Broker configs that may be set at run time for one broker, and not for all.
 const PER_BROKER_CONFIGS: &[ConfigKey] = &[
+    key("cordoned.log.dirs", List, "", Any, &[]),
     key("sasl.enabled.mechanisms", List, "GSSAPI", Any, &[]),
     key("sasl.kerberos.kinit.cmd", Text, "/usr/bin/kinit", Any, &[]),
     key("sasl.kerberos.min.time.before.relogin", Long, "60000", Any, &[]),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
     Authority, ErrorCode, Image,
-    acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD},
+    acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD, host_range},
     image::security::{acl_content, acl_id},
     records::{AccessControlEntryRecord, MetadataRecord, RemoveAccessControlEntryRecord},
 };
@@ -225,6 +225,12 @@ fn check_new(image: &Image, acl: &AccessControlEntryRecord) -> ApiResult<()> {
     }
     if zookeeper_limits::apply_to(image) {
         zookeeper_limits::check_name(&acl.resource_name)?;
+    } else if acl.host.contains('/') {
+        if !image.features.metadata_version_or_default().is_cidr_acl_supported() {
+            let why = "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.";
+            return Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why));
+        }
+        host_range(&acl.host).ok_or_else(|| invalid(format!("Invalid CIDR notation '{:.255}'", acl.host)))?;
     }
     Ok(())
 }

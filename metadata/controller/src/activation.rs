@@ -20,7 +20,7 @@ use crate::{
 pub struct LogState {
     /// A metadata transaction was begun and not ended.
     pub open_transaction: bool,
-    /// Records for an empty log beside metadata.version: other features by name, SCRAM users.
+    /// Records for an empty log beside its features: SCRAM users.
     pub bootstrap_records: Vec<MetadataRecord>,
 }
 
@@ -61,10 +61,12 @@ fn has_lost_final_state(context: &Context<'_>) -> bool {
 
 /// A quorum that was once started without `zookeeper.metadata.migration.enable`, and has not been used since, may still
 /// become the target of a migration. In Kafka such a metadata log keeps the state NONE, and has to be deleted.
+/// That remains so for a log with the levels of Kafka 4, which the brokers on ZooKeeper could never read.
 fn may_still_prepare(context: &Context<'_>) -> bool {
     let image = context.image;
     context.settings.zookeeper_metadata_migration_enable
         && image.features.zk_migration_state == ZkMigrationState::None
+        && image.features.levels_of_kafka_4().is_empty()
         && image.cluster.brokers.is_empty()
         && image.topics.by_id.is_empty()
         && image.configs.by_resource.is_empty()

@@ -59,6 +59,7 @@ pub(crate) fn validate_manual(
         if !image.cluster.brokers.contains_key(broker_id) && !stopped_brokers.admit(image, *broker_id) {
             return invalid(format!("the assignment names broker {broker_id}, which is not registered"));
         }
+        check_not_cordoned(image, *broker_id)?;
         if replicas[..index].contains(broker_id) {
             return invalid(format!("the assignment names broker {broker_id} twice for one partition"));
         }
@@ -70,6 +71,17 @@ pub(crate) fn validate_manual(
         )),
         _ => Ok(()),
     }
+}
+
+/// Checks that a broker can get a new replica.
+pub(crate) fn check_not_cordoned(image: &Image, broker_id: BrokerId) -> ApiResult<()> {
+    if !image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_cordoned()) {
+        return Ok(());
+    }
+    let why = format!(
+        "The manual partition assignment includes broker {broker_id}, but all its log directories are cordoned."
+    );
+    Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, why))
 }
 
 /// The first state of a new partition; `no_live_replica` is the code for one whose replicas are all dead.

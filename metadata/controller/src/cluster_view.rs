@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, Image, TopicId, Uuid,
+    BrokerId, ErrorCode, Image, MetadataLogId, TopicId, Uuid,
     image::{
         BrokerRegistration,
         topics::{DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED},
@@ -32,6 +32,16 @@ pub(crate) fn default_directory(image: &Image, broker_id: BrokerId) -> Uuid {
         Some([only]) => *only,
         Some(_) => DIRECTORY_UNASSIGNED,
     }
+}
+
+/// The operator has recovered the quorum without this broker, and it has not registered since.
+pub(crate) fn is_declared_lost(image: &Image, broker_id: BrokerId) -> bool {
+    let recovery = image.features.metadata_log_id.as_ref().and_then(MetadataLogId::recovery);
+    let registration = image.cluster.brokers.get(&broker_id);
+    recovery.is_some_and(|recovery| {
+        recovery.without_brokers.contains(&broker_id)
+            && registration.is_none_or(|broker| broker.fenced && broker.broker_epoch < recovery.start_offset)
+    })
 }
 
 /// The broker leads at least one partition.

@@ -7,13 +7,13 @@ use kedge_config_schema::{
 };
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
-    image::{ConfigResource, ConfigResourceType, is_true},
+    image::{ConfigResource, ConfigResourceType, MIN_INSYNC_REPLICAS, is_true},
     records::ConfigRecord,
     undo,
 };
 
 use crate::{
-    ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject,
+    ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject, elr,
     group_configs::{self, GROUP_CONFIGS},
     limits, tiered_storage, topic_name, zookeeper_limits,
 };
@@ -131,7 +131,11 @@ fn alter<'a>(
             Some(_) => Err(ApiError::new(ErrorCode::INVALID_REQUEST, "the request names this resource twice")),
         };
         let result = result.map(|records| {
-            if !records.is_empty() && !validate_only {
+            if records.is_empty() || validate_only {
+            } else if records.iter().any(|record| record.name == MIN_INSYNC_REPLICAS) {
+                let records = records.into_iter().map(Into::into).collect();
+                decision.units.extend(elr::with_clearing(context.image, resource, records));
+            } else {
                 decision.units.push(DecisionUnit::new(Subject::Config((*resource).clone()), records));
             }
         });
@@ -161,6 +165,9 @@ fn alter_resource(
         if let Some(value) = &value {
             apache_4::check_config(image, &change.name, value)
                 .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why.to_string()))?;
+        }
+        if change.name == MIN_INSYNC_REPLICAS {
+            elr::check_change(image, resource, value.as_deref())?;
         }
         if values.insert(&change.name, value.clone()).is_some() {
             let why = format!("config {} is named twice", change.name);

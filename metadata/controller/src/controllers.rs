@@ -1,8 +1,10 @@
 //! ControllerRegistration (KIP-919): controllers make themselves known, so that tools can find them.
 
-use kedge_metadata_state::{BrokerId, Image, image::ControllerRegistration};
+use kedge_metadata_state::{
+    BrokerId, ErrorCode, Image, image::ControllerRegistration, records::UnregisterControllerRecord,
+};
 
-use crate::{Context, Decision, DecisionUnit, Subject};
+use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject};
 
 /// The features of Apache Kafka 4.4.
 const APACHE_FEATURES: [&str; 7] = [
@@ -24,6 +26,23 @@ pub fn register_controller(context: &mut Context<'_>, registration: &ControllerR
     }
     let unit = DecisionUnit::new(Subject::Controller(registration.controller_id), [record]);
     Decision { units: vec![unit], response: () }
+}
+
+/// UnregisterController (key 94): forgets a controller that was removed. One that still runs registers again.
+pub fn unregister_controller(context: &mut Context<'_>, controller_id: BrokerId) -> Decision<ApiResult<()>> {
+    let image = context.image;
+    let (code, why) = if controller_id == context.settings.node_id {
+        (ErrorCode::INVALID_REQUEST, "Controller cannot unregister itself while it is active.".to_owned())
+    } else if !image.features.metadata_version_or_default().is_controller_unregistration_supported() {
+        (ErrorCode::UNSUPPORTED_VERSION, "Unregistering a controller requires metadata.version 4.4-IV2.".to_owned())
+    } else if !image.cluster.controllers.contains_key(&controller_id) {
+        (ErrorCode::CONTROLLER_ID_NOT_REGISTERED, format!("Controller ID {controller_id} is not currently registered."))
+    } else {
+        let unit =
+            DecisionUnit::new(Subject::Controller(controller_id), [UnregisterControllerRecord { controller_id }]);
+        return Decision { units: vec![unit], response: Ok(()) };
+    };
+    Decision::unchanged(Err(ApiError::new(code, why)))
 }
 
 /// New registrations for the controllers that are no longer voters, which allow every level of every feature.

@@ -62,7 +62,7 @@ pub fn assign_replicas_to_dirs(
             }
             let mut change = PartitionChange::new(image, at, partition).directory(request.broker_id, *directory);
             if !is_directory_online(registration, directory) {
-                let leaving = BrokerChange { leaving: Some(request.broker_id), arriving: None };
+                let leaving = BrokerChange { leaving: Some(request.broker_id), ..BrokerChange::default() };
                 change = change.election_of_topic(context.settings, &topic.name).brokers(leaving);
             }
             // If a replica is named twice, the last entry counts, as it would in two requests.

@@ -21,9 +21,10 @@
 //!   former leader that has not heard of the election needs the new leader's fetches to commit anything, and gets none.
 //!   It cannot drop the new leader from the ISR either, because its AlterPartition carries the old epoch.
 //! - It never stores an empty ISR (`PartitionChange::build`). The last member stays in it, and the partition has no
-//!   leader until that member returns. An empty ISR would lose the knowledge of which replica is safe to elect.
+//!   leader until that member returns. An empty ISR would lose the knowledge of which replica is safe to elect. With
+//!   eligible leader replicas, those keep that knowledge instead, and are elected in the same way (`elr.rs`).
 //!
-//! Two elections go outside the ISR and are still clean: that of a former member since whose departure nothing can have
+//! Two more elections go outside the ISR and are still clean: that of a former member since whose departure nothing can have
 //! been committed, and that of a replica whose log has proved to be the most complete one. [`crate::log_comparison`]
 //! makes both, and has their argument.
 //!
@@ -181,17 +182,34 @@ pub(crate) fn partition_unit(at: TopicIdPartition, record: impl Into<MetadataRec
     DecisionUnit::new(Subject::Partition(at), [record])
 }
 
-/// Takes a broker out of one ISR and moves the leadership if it has it. The last member of an ISR stays in it, without a leader.
+/// Takes a broker out of one ISR and moves the leadership if it has it. The last member of an ISR stays in it, or becomes an
+/// eligible leader replica.
 pub(crate) fn leave_isr(
     image: &Image,
     settings: &Settings,
     broker_id: BrokerId,
+    placed: (TopicIdPartition, &TopicImage, &PartitionImage),
+) -> Option<DecisionUnit> {
+    leave(image, settings, (broker_id, false), placed)
+}
+
+/// Takes a broker that was not shut down cleanly out of every ISR, and out of the eligible leader replicas.
+pub(crate) fn leave_after_crash(image: &Image, settings: &Settings, broker_id: BrokerId) -> Vec<DecisionUnit> {
+    let partitions = image.topics.partitions();
+    partitions.filter_map(|(at, topic, it)| leave(image, settings, (broker_id, true), (at, topic, it))).collect()
+}
+
+fn leave(
+    image: &Image,
+    settings: &Settings,
+    (broker_id, has_crashed): (BrokerId, bool),
     (at, topic, partition): (TopicIdPartition, &TopicImage, &PartitionImage),
 ) -> Option<DecisionUnit> {
-    if !partition.isr.contains(&broker_id) && partition.leader != broker_id {
+    let leaves_elr = has_crashed && partition.elr.contains(&broker_id);
+    if !partition.isr.contains(&broker_id) && partition.leader != broker_id && !leaves_elr {
         return None;
     }
-    let brokers = BrokerChange { leaving: Some(broker_id), arriving: None };
+    let brokers = BrokerChange { leaving: Some(broker_id), arriving: None, has_crashed };
     let change = PartitionChange::new(image, at, partition).election_of_topic(settings, &topic.name).brokers(brokers);
     change.build().map(|record| partition_unit(at, record))
 }
@@ -231,7 +249,7 @@ pub fn raise_leader_epochs(context: &mut Context<'_>, partitions: &[TopicIdParti
 /// Elects a leader for each partition without one, counting the arriving broker as alive. Partitions that nobody has
 /// decided on yet (ZooKeeper: no `state` znode) get their first state. A topic that waits for its deletion is left alone.
 pub(crate) fn revisit_leaderless(image: &Image, settings: &Settings, arriving: Option<BrokerId>) -> Vec<DecisionUnit> {
-    let brokers = BrokerChange { leaving: None, arriving };
+    let brokers = BrokerChange { arriving, ..BrokerChange::default() };
     let mut units = Vec::new();
     for (at, topic, partition) in image.topics.partitions() {
         if is_deletion_queued(image, &topic.topic_id) {

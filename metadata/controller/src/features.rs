@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use kedge_metadata_state::{
     BrokerId, ErrorCode, MetadataVersion,
     image::ZkMigrationState,
-    metadata_version::{GROUP_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
+    metadata_version::{
+        ELR_VERSION_FEATURE, GROUP_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features,
+    },
     records::{
         BeginTransactionRecord, EndTransactionRecord, FeatureLevelRecord, MetadataRecord, ZkMigrationStateRecord,
     },
     undo,
 };
 
-use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, group_configs};
+use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, elr, group_configs};
 
-const NEEDS_KAFKA_4: &str = "For the features of Kafka 4, first move every node to Apache Kafka 4 (docs/apache-4.md)";
+const OWN_UPGRADE: &str = "To raise every feature that Kedge has, run: kedge features upgrade --release-version 4.4";
 
 /// Which way a level may go (Kafka's `FeatureUpdate.UpgradeType`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -55,9 +57,8 @@ pub struct QuorumFeatures {
     pub kraft_version: i16,
 }
 
-/// UpdateFeatures (key 57, versions 0–2): raises `metadata.version` or `group.version`, or lowers it. Between the levels that
-/// Kedge loads nothing is lost on the way down. One result per update, in order. As in Kafka 4, all updates are
-/// applied or none is.
+/// UpdateFeatures (key 57, versions 0–2): raises or lowers features, with one result per update, in order. As in Kafka 4,
+/// all updates are applied or none is, and no downgrade of `metadata.version` may lose metadata.
 ///
 /// An upgrade of `kraft.version` is only checked here. It has no metadata record, and the quorum carries it out.
 pub fn update_features(
@@ -67,7 +68,8 @@ pub fn update_features(
     validate_only: bool,
 ) -> Decision<Vec<ApiResult<()>>> {
     let check = |update: &FeatureUpdate| {
-        let checked = check_update(context, quorum, update, updates.len());
+        let checked =
+            check_update(context, quorum, update, updates.len()).and_then(|()| check_levels(context, update, updates));
         checked.map_err(|why| format!("{:.255} cannot be set to {}: {why}", update.feature, update.feature_level))
     };
     let checked: Vec<Result<(), String>> = updates.iter().map(check).collect();
@@ -85,7 +87,11 @@ pub fn update_features(
         let FeatureUpdate { feature, feature_level, .. } = update.clone();
         FeatureLevelRecord { name: feature, feature_level }
     });
-    let records: Vec<_> = records.collect();
+    let mut levels: Vec<FeatureLevelRecord> = records.collect();
+    levels.sort_by_key(|level| level.name != METADATA_VERSION_FEATURE);
+    let enables_elr = levels.iter().any(|level| level.name == ELR_VERSION_FEATURE && level.feature_level > 0);
+    let mut records = if enables_elr { elr::enabling(context.image).expect("it was checked") } else { Vec::new() };
+    records.extend(levels.into_iter().map(MetadataRecord::from));
     let units = if records.is_empty() { Vec::new() } else { vec![DecisionUnit::new(Subject::Cluster, records)] };
     Decision { units, response: vec![Ok(()); updates.len()] }
 }
@@ -93,8 +99,8 @@ pub fn update_features(
 fn present(context: &Context<'_>, update: &FeatureUpdate) -> i16 {
     let features = &context.image.features;
     match update.feature.as_str() {
-        METADATA_VERSION_FEATURE => features.metadata_version_or_latest().feature_level(),
-        other => features.finalized_levels.get(other).copied().unwrap_or(0),
+        METADATA_VERSION_FEATURE => features.metadata_version_or_default().feature_level(),
+        other => features.level(other),
     }
 }
 
@@ -111,7 +117,7 @@ fn check_update(
         if new_level == quorum.kraft_version {
             return Ok(());
         }
-        check_kraft_version(image.features.metadata_version_or_latest(), quorum, new_level, updates_count)?;
+        check_kraft_version(image.features.metadata_version_or_default(), quorum, new_level, updates_count)?;
     }
     let lacks_dynamic_quorum = |version: MetadataVersion| !version.is_dynamic_quorum_supported();
     if update.feature == METADATA_VERSION_FEATURE
@@ -126,7 +132,7 @@ fn check_update(
         return Ok(());
     }
     let own_levels =
-        own_levels.ok_or_else(|| format!("the controller does not support this feature. {NEEDS_KAFKA_4}"))?;
+        own_levels.ok_or_else(|| format!("the controller does not support this feature. {OWN_UPGRADE}"))?;
     let upgrade_type = update.upgrade_type.ok_or("the upgrade type is unknown")?;
     let supports = |who: String, range: Option<&(i16, i16)>| {
         let (lowest, highest) = range.copied().unwrap_or((0, 0));
@@ -136,8 +142,7 @@ fn check_update(
         }
     };
     let own_id = context.settings.node_id;
-    supports(format!("controller {own_id}"), Some(&own_levels))
-        .map_err(|why| if new_level > own_levels.1 { format!("{why}. {NEEDS_KAFKA_4}") } else { why })?;
+    supports(format!("controller {own_id}"), Some(&own_levels))?;
     for broker in image.cluster.brokers.values() {
         supports(format!("broker {}", broker.broker_id), broker.features.get(&update.feature))?;
     }
@@ -167,6 +172,24 @@ fn check_update(
     Ok(())
 }
 
+/// Checks a supported level against what it depends on. `updates` are all those of the request.
+fn check_levels(context: &Context<'_>, update: &FeatureUpdate, updates: &[FeatureUpdate]) -> Result<(), String> {
+    let present_version = context.image.features.metadata_version_or_default();
+    let asked = updates.iter().find(|other| other.feature == METADATA_VERSION_FEATURE);
+    let version = asked.and_then(|asked| MetadataVersion::from_level(asked.feature_level)).unwrap_or(present_version);
+    match update.feature.as_str() {
+        METADATA_VERSION_FEATURE if version < present_version.lowest_downgrade() => Err(format!(
+            "a downgrade below {} could delete metadata, and is not supported",
+            present_version.lowest_downgrade()
+        )),
+        ELR_VERSION_FEATURE if update.feature_level > present(context, update) => match version.is_elr_supported() {
+            true => elr::enabling(context.image).map(drop),
+            false => Err(format!("it requires metadata.version 23 (4.0-IV1), but the cluster would be at {version}")),
+        },
+        _ => Ok(()),
+    }
+}
+
 fn check_kraft_version(
     metadata_version: MetadataVersion,
     quorum: &QuorumFeatures,
@@ -178,9 +201,9 @@ fn check_kraft_version(
     }
     // Kafka 4's tool includes this feature in `upgrade --release-version 3.9`, where an operator does not expect it.
     if updates_count > 1 {
-        return Err("this upgrade cannot be undone and rules out kedge handover, so it must be the only one in its request. \
-                    For release 3.9-IV0, run: kafka-features.sh --bootstrap-server HOST:PORT upgrade --feature metadata.version=21"
-            .to_owned());
+        return Err(format!(
+            "this upgrade cannot be undone and rules out kedge handover, so it must be the only one in its request. {OWN_UPGRADE}"
+        ));
     }
     if !metadata_version.is_dynamic_quorum_supported() {
         return Err(format!("it requires metadata.version 21 (3.9-IV0), but the cluster is at {metadata_version}"));
@@ -198,22 +221,25 @@ pub fn check_broker_kraft_version(features: &BTreeMap<String, (i16, i16)>, kraft
     Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why))
 }
 
-/// The first records of an empty log, as one metadata transaction: the metadata version, then `more` (other features by
-/// name, SCRAM users given to `format`), then the migration state.
+/// The first records of an empty log, as one metadata transaction: the features, then `more` (SCRAM users given to `format`),
+/// then the migration state.
+///
+/// A quorum that is to take over a ZooKeeper cluster begins with levels that its brokers can read, however it was formatted.
 pub(crate) fn bootstrap(context: &Context<'_>, more: Vec<MetadataRecord>) -> DecisionUnit {
-    let migration_state = if context.settings.zookeeper_metadata_migration_enable {
-        ZkMigrationState::PreMigration
-    } else {
-        ZkMigrationState::None
-    };
-    let mut records: Vec<MetadataRecord> = vec![
-        BeginTransactionRecord { name: Some("Bootstrap records".to_owned()) }.into(),
-        FeatureLevelRecord {
-            name: METADATA_VERSION_FEATURE.to_owned(),
-            feature_level: context.settings.bootstrap_metadata_version.feature_level(),
-        }
-        .into(),
-    ];
+    let settings = context.settings;
+    let (mut version, mut features) = (settings.bootstrap_metadata_version, settings.bootstrap_features.clone());
+    let mut migration_state = ZkMigrationState::None;
+    if settings.zookeeper_metadata_migration_enable {
+        (version, migration_state) = (version.min(MetadataVersion::KAFKA_3_9), ZkMigrationState::PreMigration);
+        features.clear();
+    }
+    let has_elr = features.contains_key(ELR_VERSION_FEATURE);
+    let levels = [(METADATA_VERSION_FEATURE.to_owned(), version.feature_level())].into_iter().chain(features);
+    let mut records: Vec<MetadataRecord> =
+        vec![BeginTransactionRecord { name: Some("Bootstrap records".to_owned()) }.into()];
+    records
+        .extend(levels.map(|(name, feature_level)| MetadataRecord::from(FeatureLevelRecord { name, feature_level })));
+    records.extend(elr::first_minimum(settings).filter(|_| has_elr));
     records.extend(more);
     records.push(migration_state_record(migration_state));
     records.push(EndTransactionRecord {}.into());

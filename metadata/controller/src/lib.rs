@@ -30,6 +30,7 @@
 //! - [`brokers`]: the order in which a broker leaves its ISRs, is fenced and returns.
 //! - [`log_comparison`]: what happens if an in-sync replica has lost records. [`eligibility`] keeps one of its premises
 //!   true.
+//! - `elr`: why an eligible leader replica has every committed record.
 //!
 //! The broker's half of each argument is in `broker/replica`, whose first page lists it.
 
@@ -45,6 +46,7 @@ pub mod deletion;
 pub mod directories;
 pub mod election;
 pub mod eligibility;
+mod elr;
 pub mod features;
 pub mod group_configs;
 pub mod isr;

@@ -73,14 +73,18 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::{
-    BrokerId, Image, MetadataLogId, TopicIdPartition,
+    BrokerId, Image, TopicIdPartition,
     image::{LeaderRecoveryState, PartitionImage},
     records::PartitionChangeRecord,
 };
 
 use crate::{
-    Context, Decision, cluster_view::is_deletion_queued, configs::is_unclean_leader_election_enabled,
-    election::partition_unit, partition_change::PartitionChange,
+    Context, Decision,
+    cluster_view::{is_declared_lost, is_deletion_queued},
+    configs::is_unclean_leader_election_enabled,
+    election::partition_unit,
+    elr,
+    partition_change::PartitionChange,
 };
 
 /// How long a replica whose broker is active is waited for, although the other reports suffice. It matters only if several
@@ -256,17 +260,22 @@ impl Election<'_> {
     ///
     /// It was given every committed record. If it may have lost some, it has to compare its log with that of another such replica, so
     /// one has to be running. Otherwise the election would gain nothing, and the last member of the ISR could no longer lead by itself.
+    ///
+    /// A last known leader that has crashed waits for the eligible leader replicas. If the operator has limited that wait, it has to
+    /// wait as a candidate, for which the limit counts.
     fn may_stand(&self, replica: BrokerId) -> bool {
         let eligible = self.partition.eligible_replicas();
         let topic_id = self.comparison.at.topic_id;
         let topic_name = &self.image.topics.by_id[&topic_id].name;
-        self.partition.leader == PartitionImage::NO_LEADER
-            && eligible.contains(&replica)
-            && self.can_lead(replica)
+        let is_former_member = eligible.contains(&replica)
             && self.image.commits_nothing_alone(topic_name, replica)
-            && !is_deletion_queued(self.image, &topic_id)
             && (self.comparison.sender_log == SenderLog::Complete
-                || eligible.iter().any(|other| *other != replica && self.can_lead(*other)))
+                || eligible.iter().any(|other| *other != replica && self.can_lead(*other)));
+        let begins_timeout = self.partition.last_known_elr == [replica] && self.comparison.timeout_ms != NO_TIMEOUT_MS;
+        self.partition.leader == PartitionImage::NO_LEADER
+            && (is_former_member || begins_timeout)
+            && self.can_lead(replica)
+            && !is_deletion_queued(self.image, &topic_id)
     }
 
     /// The leader and whether its election is unclean, or the replicas to wait for.
@@ -278,7 +287,8 @@ impl Election<'_> {
         // An unclean election has given up the absent replicas already.
         let is_unclean = self.partition.leader_recovery_state == LeaderRecoveryState::Recovering;
         let awaited = if is_unclean { Vec::new() } else { self.may_have_more_than(leader) };
-        let mut expected = Vec::from_iter(awaited.iter().copied().filter(|replica| !self.is_declared_lost(*replica)));
+        let mut expected =
+            Vec::from_iter(awaited.iter().copied().filter(|replica| !is_declared_lost(self.image, *replica)));
         if expected.is_empty() && !is_unclean {
             expected = self.have_reported_more_than(leader);
         }
@@ -294,16 +304,6 @@ impl Election<'_> {
         }
         let is_clean = awaited.is_empty() && !is_unclean;
         Ok((leader, if is_clean { LeaderRecoveryState::Recovered } else { LeaderRecoveryState::Recovering }))
-    }
-
-    /// The operator has recovered the quorum without this broker, and it has not registered since.
-    fn is_declared_lost(&self, broker_id: BrokerId) -> bool {
-        let recovery = self.image.features.metadata_log_id.as_ref().and_then(MetadataLogId::recovery);
-        let registration = self.image.cluster.brokers.get(&broker_id);
-        recovery.is_some_and(|recovery| {
-            recovery.without_brokers.contains(&broker_id)
-                && registration.is_none_or(|broker| broker.fenced && broker.broker_epoch < recovery.start_offset)
-        })
     }
 
     /// The ISR has had one member since the partition was created, so no other replica has a record.
@@ -338,12 +338,16 @@ impl Election<'_> {
     fn record(&self, leader: BrokerId, recovery_state: LeaderRecoveryState) -> Option<PartitionChangeRecord> {
         let at = self.comparison.at;
         let bump = self.partition.leader_epoch_bump(at.topic_id, at.partition_id)?;
-        Some(PartitionChangeRecord {
+        let mut record = PartitionChangeRecord {
             leader,
             isr: Some(vec![leader]),
             leader_recovery_state: recovery_state as i8,
             ..bump
-        })
+        };
+        // A member of the ISR that has lost the comparison does not become an eligible leader replica.
+        let stays = |replica| recovery_state == LeaderRecoveryState::Recovered && self.partition.elr.contains(&replica);
+        elr::fill_in(self.image, self.partition, &mut record, stays);
+        Some(record)
     }
 
     /// The replicas among which one has every committed record.

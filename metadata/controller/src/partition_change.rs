@@ -1,8 +1,8 @@
 //! Computes one partition's next leader, ISR and replicas, as one PartitionChangeRecord (Kafka's
 //! `PartitionChangeBuilder`).
 //!
-//! [`crate::election`] has the safety argument. Its rules for the choice of a leader are `clean_leader` and
-//! `unclean_leader` here. A reassignment removes its old replicas only in a record whose ISR has all the new ones
+//! [`crate::election`] has the safety argument. Its rules for the choice of a leader are `clean_leader`,
+//! `leader_without_isr` and `unclean_leader` here. A reassignment removes its old replicas only in a record whose ISR has all the new ones
 //! (`complete_reassignment`). Brokers delete the log of a removed replica, so an earlier removal could delete the only
 //! copies of committed records.
 
@@ -10,6 +10,7 @@ use std::borrow::Cow;
 
 use kedge_metadata_state::{
     BrokerId, Image, TopicIdPartition, Uuid,
+    apache_4::is_apache_kafka,
     image::{
         LeaderRecoveryState, PartitionImage,
         topics::{NO_LEADER_CHANGE, is_same_list},
@@ -19,8 +20,9 @@ use kedge_metadata_state::{
 
 use crate::{
     Settings,
-    cluster_view::{default_directory, is_directory_online},
+    cluster_view::{default_directory, is_declared_lost, is_directory_online},
     configs::is_unclean_leader_election_enabled,
+    elr,
 };
 
 /// How a leader is chosen.
@@ -42,6 +44,14 @@ pub(crate) struct BrokerChange {
     pub(crate) leaving: Option<BrokerId>,
     /// Arriving: may lead although the image still calls it fenced or does not know it.
     pub(crate) arriving: Option<BrokerId>,
+    /// The leaving broker was not shut down cleanly, so it also leaves the eligible leader replicas.
+    pub(crate) has_crashed: bool,
+}
+
+impl BrokerChange {
+    fn is_crashed(self, broker_id: BrokerId) -> bool {
+        self.has_crashed && self.leaving == Some(broker_id)
+    }
 }
 
 /// Builds the change of one partition. Scans create one for every partition, so it allocates only if something changes.
@@ -169,11 +179,15 @@ impl<'a> PartitionChange<'a> {
         }
         let mut recovery_state = self.target_recovery_state;
         if unclean {
-            record.isr = Some(vec![leader]);
             recovery_state = LeaderRecoveryState::Recovering;
-        } else if !self.target.isr.is_empty() && self.target.isr != self.partition.isr {
-            // An empty ISR is never stored. Its last member stays in it, because that is the only record of which
-            // replica has every committed record and may lead again.
+        }
+        if unclean || (leader != PartitionImage::NO_LEADER && self.target.isr.is_empty()) {
+            record.isr = Some(vec![leader]);
+        } else if self.target.isr != self.partition.isr
+            && (!self.target.isr.is_empty() || self.image.features.has_elr())
+        {
+            // Without eligible leader replicas, an empty ISR is never stored. Its last member stays in it, because that
+            // is the only record of which replica has every committed record and may lead again.
             record.isr = Some(self.target.isr.to_vec());
         }
         if record.leader == NO_LEADER_CHANGE && self.must_bump_leader_epoch(&record) {
@@ -186,13 +200,18 @@ impl<'a> PartitionChange<'a> {
         record.directories = changed(self.target.directories, &self.partition.directories);
         record.removing_replicas = changed(self.target.removing_replicas, &self.partition.removing_replicas);
         record.adding_replicas = changed(self.target.adding_replicas, &self.partition.adding_replicas);
+        let brokers = self.brokers;
+        elr::fill_in(self.image, self.partition, &mut record, |replica| !unclean && !brokers.is_crashed(replica));
         (record != unchanged && self.partition.can_change()).then_some(record)
     }
 
-    /// The leader, and whether it was elected from outside the ISR.
+    /// The leader, and whether its election is unclean.
     fn elect(&self) -> (BrokerId, bool) {
         if let Some(leader) = self.clean_leader() {
             return (leader, false);
+        }
+        if let Some(elected) = self.leader_without_isr() {
+            return elected;
         }
         let is_allowed = |(settings, name)| is_unclean_leader_election_enabled(self.image, settings, name);
         if (self.election == Election::Unclean || self.topic.is_some_and(is_allowed))
@@ -214,6 +233,29 @@ impl<'a> PartitionChange<'a> {
         let preferred = replicas().next().filter(|_| self.election == Election::Preferred);
         let mut in_order = preferred.into_iter().chain([self.partition.leader]).chain(replicas());
         in_order.find(|replica| target.isr.contains(replica) && self.is_acceptable(*replica))
+    }
+
+    /// An eligible leader replica if the ISR is empty, or else the last known leader if there is no such replica to wait for.
+    ///
+    /// The last known leader has crashed. Kafka counts its election as unclean, which would give up the replicas that are
+    /// down. A Kedge broker does not serve before the logs are compared, just as if it were still the last member of
+    /// the ISR, so its election is clean.
+    fn leader_without_isr(&self) -> Option<(BrokerId, bool)> {
+        let PartitionImage { isr, elr, last_known_elr, .. } = self.partition;
+        if !self.target.isr.is_empty() || !(isr.is_empty() || self.image.features.has_elr()) {
+            return None;
+        }
+        let replicas = || self.target.replicas.iter().copied();
+        let is_eligible =
+            |replica: &BrokerId| (isr.contains(replica) || elr.contains(replica)) && !self.brokers.is_crashed(*replica);
+        if let Some(leader) = replicas().filter(is_eligible).find(|replica| self.is_acceptable(*replica)) {
+            return Some((leader, false));
+        }
+        if replicas().filter(is_eligible).any(|replica| !is_declared_lost(self.image, replica)) {
+            return None;
+        }
+        let leader = replicas().find(|replica| *last_known_elr == [*replica] && self.is_acceptable(*replica))?;
+        Some((leader, self.image.cluster.brokers.get(&leader).is_some_and(|broker| is_apache_kafka(broker))))
     }
 
     /// The replica that is to lead although no member of the ISR is available.

@@ -109,7 +109,9 @@ fn alternate_racks(brokers: Vec<&BrokerRegistration>) -> Vec<&BrokerRegistration
 /// The brokers that can get new replicas, in the order of their IDs.
 fn candidates(image: &Image) -> impl Iterator<Item = &BrokerRegistration> {
     let brokers = image.cluster.brokers.values().map(|broker| &**broker);
-    brokers.filter(|broker| !broker.in_controlled_shutdown && !image.configs.is_cordoned(broker.broker_id))
+    brokers.filter(|broker| {
+        !broker.in_controlled_shutdown && !broker.is_cordoned() && !image.configs.is_cordoned(broker.broker_id)
+    })
 }
 
 /// The brokers of one rack.

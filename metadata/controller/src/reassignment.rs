@@ -27,7 +27,7 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Subject,
-    assignment::StoppedBrokers,
+    assignment::{StoppedBrokers, check_not_cordoned},
     cluster_view::is_deletion_queued,
     configs::is_unclean_leader_election_enabled,
     limits,
@@ -192,7 +192,7 @@ fn reassign(
     };
     let change = PartitionChange::new(image, at, partition).reassign(target);
     let stays = |member: &BrokerId| target.contains(member) || origin.contains(member);
-    if partition.isr.iter().any(stays) {
+    if partition.electable().iter().any(stays) {
         return Ok(change.build());
     }
     // Only replicas that the earlier request was adding have all the records.
@@ -224,6 +224,10 @@ fn validate(image: &Image, target: &[BrokerId], origin: &[BrokerId], stopped_bro
             return invalid(format!(
                 "The manual partition assignment includes broker {broker_id}, but no such broker is registered."
             ));
+        }
+        // Unlike in Kafka, a cordoned broker may keep its replica, so that several of them can be emptied one by one.
+        if !origin.contains(broker_id) {
+            check_not_cordoned(image, *broker_id)?;
         }
         if !seen.insert(broker_id) {
             return invalid(format!("The manual partition assignment includes the broker {broker_id} more than once."));

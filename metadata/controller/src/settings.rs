@@ -43,6 +43,8 @@ pub struct Settings {
     pub inter_broker_listener_name: String,
     /// The level a new quorum is formatted at.
     pub bootstrap_metadata_version: MetadataVersion,
+    /// The levels of its other features.
+    pub bootstrap_features: BTreeMap<String, i16>,
     /// Users whom it was formatted with.
     pub bootstrap_scram_users: Vec<UserScramCredentialRecord>,
     /// `controller.quota.window.num`.
@@ -79,7 +81,8 @@ impl Settings {
             leader_imbalance_per_broker_percentage: 10,
             zookeeper_metadata_migration_enable: false,
             inter_broker_listener_name: "PLAINTEXT".to_owned(),
-            bootstrap_metadata_version: MetadataVersion::LATEST,
+            bootstrap_metadata_version: MetadataVersion::KAFKA_3_9,
+            bootstrap_features: BTreeMap::new(),
             bootstrap_scram_users: Vec::new(),
             controller_quota_window_num: 11,
             controller_quota_window_size_seconds: 1,

@@ -260,6 +260,7 @@ impl ForeignLog {
             point.timestamp_ms = header.max_timestamp;
             require_static(voters).map_err(invalid)
         })?;
+        crate::passive::log::check_features(&image)?;
         Ok((with_sidecar(image, self.known_sidecar()?)?, point, transaction.is_in_transaction()))
     }
 

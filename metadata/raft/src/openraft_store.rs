@@ -322,7 +322,7 @@ async fn wait_for_later_term(shared: &Shared, leadership: &Leadership, term: u64
 /// Whether a quorum at this metadata.version has a place for a record.
 pub fn held(record: &Record, metadata_version: MetadataVersion) -> Held {
     match record {
-        Record::Metadata(MetadataRecord::ClearElr(_)) => Held::No,
+        Record::Metadata(MetadataRecord::ClearElr(_)) if !metadata_version.is_elr_supported() => Held::No,
         Record::Metadata(metadata) => {
             let record_version = Record::record_version(metadata, metadata_version);
             match metadata.encode_frame(record_version, &mut Vec::new()) {
@@ -337,7 +337,7 @@ pub fn held(record: &Record, metadata_version: MetadataVersion) -> Held {
 #[async_trait]
 impl MetadataStore for OpenraftStore {
     fn can_hold(&self, record: &Record) -> Held {
-        let metadata_version = self.shared.core().image.features.metadata_version_or_latest();
+        let metadata_version = self.shared.core().image.features.metadata_version_or_default();
         held(record, metadata_version)
     }
 

@@ -25,7 +25,7 @@ impl Scratch {
 
     /// The level that record versions follow.
     pub(crate) fn metadata_version(&self) -> MetadataVersion {
-        self.delta.image().features.metadata_version_or_latest()
+        self.delta.image().features.metadata_version_or_default()
     }
 
     /// Tries a unit; it then counts for the units after it. An error leaves the scratch as it was.

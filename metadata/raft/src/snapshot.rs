@@ -186,7 +186,7 @@ pub(crate) fn footer_batch(point: &Point, offset: i64) -> Bytes {
 
 /// The bytes of a `.checkpoint`: a pure function of the image and the point.
 pub(crate) fn checkpoint_bytes(image: &Image, point: &Point) -> Result<Vec<u8>, CodecError> {
-    let metadata_version = image.features.metadata_version_or_latest();
+    let metadata_version = image.features.metadata_version_or_default();
     let (header, mut offset) = header_batch(point);
     let mut bytes = header.to_vec();
     let mut batch = BatchBuilder::new(offset).partition_leader_epoch(point.leader_epoch);

@@ -57,7 +57,7 @@ impl RaftStore {
 #[async_trait]
 impl MetadataStore for RaftStore {
     fn can_hold(&self, record: &Record) -> Held {
-        held(record, self.modes.borrow().image().features.metadata_version_or_latest())
+        held(record, self.modes.borrow().image().features.metadata_version_or_default())
     }
 
     async fn load(&self) -> Result<(Arc<Image>, Position, Observations), LoadError> {

@@ -1,5 +1,7 @@
 //! The types that describe an ACL, with Kafka's codes and names. The request handlers, the authorizer and the tools all use these.
 
+pub use ipnet::IpNet;
+
 use kedge_protocol::json::constant_name;
 
 macro_rules! words {
@@ -108,6 +110,11 @@ words! {
 
 /// The cluster's name as a resource.
 pub const CLUSTER_NAME: &str = "kafka-cluster";
+/// The addresses that the host of an ACL names in CIDR notation, such as `10.0.0.0/8`.
+pub fn host_range(host: &str) -> Option<IpNet> {
+    host.parse().ok()
+}
+
 /// Any name, any host, any user.
 pub const WILDCARD: &str = "*";
 

@@ -44,13 +44,14 @@ impl Record {
     /// The version to write a record in, as Kafka's controller chooses it at a metadata.version.
     ///
     /// The level decides for registrations and partitions; for BrokerRegistrationChange, the content does: fencing is
-    /// version 0, controlled shutdown 1, log directories 2. Every other record has one version.
+    /// version 0, controlled shutdown 1, log directories 2, cordoned ones 3. Every other record has one version.
     pub fn record_version(record: &MetadataRecord, metadata_version: MetadataVersion) -> i16 {
         match record {
             MetadataRecord::RegisterBroker(_) => metadata_version.register_broker_record_version(),
             MetadataRecord::Partition(_) | MetadataRecord::PartitionChange(_) => {
                 metadata_version.partition_record_version()
             }
+            MetadataRecord::BrokerRegistrationChange(change) if change.cordoned_log_dirs.is_some() => 3,
             MetadataRecord::BrokerRegistrationChange(change) if !change.log_dirs.is_empty() => 2,
             MetadataRecord::BrokerRegistrationChange(change) if change.in_controlled_shutdown != 0 => 1,
             _ => 0,
@@ -161,6 +162,7 @@ fn display_metadata(record: &MetadataRecord, f: &mut fmt::Formatter<'_>) -> fmt:
         M::AbortTransaction(r) => write!(f, "AbortTransaction({})", r.reason.as_deref().unwrap_or("")),
         M::RemoveDelegationToken(r) => write!(f, "RemoveDelegationToken({})", r.token_id),
         M::RegisterController(r) => write!(f, "RegisterController({})", r.controller_id),
+        M::UnregisterController(r) => write!(f, "UnregisterController({})", r.controller_id),
         M::ClearElr(r) => write!(f, "ClearElr({})", r.topic_name),
     }
 }

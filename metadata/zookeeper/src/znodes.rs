@@ -164,6 +164,7 @@ pub fn decode_broker(broker_id: BrokerId, broker_epoch: i64, data: &[u8]) -> Res
         fenced: false,
         in_controlled_shutdown: false,
         is_migrating_zk_broker: true,
+        cordoned_directories: None,
         directories: Vec::new(),
     };
     Ok(Registration { broker, jmx_port: int(&document, "jmx_port")?, previous_broker_epoch: None })

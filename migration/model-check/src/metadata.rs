@@ -147,6 +147,7 @@ fn decide(image: &Image, request: &Request) -> Option<Vec<Record>> {
                 want_fence: matches!(request, Request::Fence(_)),
                 want_shut_down: false,
                 offline_directories: Vec::new(),
+                cordoned_directories: None,
             };
             let decision = heartbeat(&mut context, &mut liveness, &request);
             decision.response.is_ok().then(|| records(decision))

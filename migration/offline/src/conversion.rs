@@ -24,8 +24,8 @@ pub(crate) const NEVER_LED: i32 = 0;
 
 /// Converts the image of the metadata in ZooKeeper.
 pub(crate) fn convert(tree: &Image, options: &ExportOptions) -> Image {
-    let mut empty = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
-    empty.features.metadata_version = Some(MetadataVersion::LATEST);
+    let mut empty = Image::empty(Dialect::kraft(MetadataVersion::KAFKA_3_9));
+    empty.features.metadata_version = Some(MetadataVersion::KAFKA_3_9);
     empty.features.zk_migration_state = ZkMigrationState::PostMigration;
     let copied = reconcile::copy_target(&empty, tree);
     let mut image = Image {

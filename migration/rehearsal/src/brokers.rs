@@ -82,6 +82,7 @@ impl Brokers {
                 want_fence: false,
                 want_shut_down: false,
                 offline_directories: Vec::new(),
+                cordoned_directories: None,
             };
             let answered = (quorum.controller)
                 .decide_heartbeat(move |context, soft| brokers::heartbeat(context, &mut soft.liveness, &heartbeat))

@@ -266,6 +266,7 @@ mod tests {
             fenced: false,
             in_controlled_shutdown: false,
             is_migrating_zk_broker: true,
+            cordoned_directories: None,
             directories: Vec::new(),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use kedge_coordinator::{internal_topics::GROUP_METADATA_TOPIC, transactions::Call};
+use kedge_coordinator::{internal_topics::GROUP_METADATA_TOPIC, machine::TransactionVersion, transactions::Call};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -28,7 +28,7 @@ pub(crate) async fn handle(
         Ok(()) => {
             let partition = broker.groups.partition_for(&request.group_id);
             let partitions = [(GROUP_METADATA_TOPIC.to_owned(), [partition].into())].into();
-            let add = Call::Add((request.producer_id, request.producer_epoch), partitions);
+            let add = Call::Add((request.producer_id, request.producer_epoch), partitions, TransactionVersion::V0);
             call(&broker, &context, &request.transactional_id, add).await
         }
     };

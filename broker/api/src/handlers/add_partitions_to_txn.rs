@@ -1,11 +1,14 @@
 //! AddPartitionsToTxn (key 24), versions 0–5.
 //!
 //! - v0–3: a producer, for its own transaction. All partitions are added or none.
-//! - v4: a leader, for several; with VerifyOnly it asks whether a transaction has a partition (KIP-890).
+//! - v4: a leader, for several; with VerifyOnly it asks whether a transaction has a partition. Otherwise it adds the
+//!   partition for a producer with `transaction.version` 2 (KIP-890).
 
 use std::sync::Arc;
 
+use futures_util::future::join_all;
 use kedge_coordinator::internal_topics::is_internal;
+use kedge_coordinator::machine::TransactionVersion;
 use kedge_coordinator::transactions::{Call, Partitions};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -43,9 +46,8 @@ pub(crate) async fn handle(
         };
         response.results_by_topic_v3_and_below = answer(&broker, &context, transaction).await.topic_results;
     } else if context.authorize(Operation::ClusterAction, Resource::Cluster) {
-        for transaction in request.transactions {
-            response.results_by_transaction.push(answer(&broker, &context, transaction).await);
-        }
+        let answers = request.transactions.into_iter().map(|transaction| answer(&broker, &context, transaction));
+        response.results_by_transaction = join_all(answers).await;
     } else {
         response.error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0;
     }
@@ -107,6 +109,8 @@ async fn add(
     for topic in transaction.topics.iter().filter(|topic| !topic.partitions.is_empty()) {
         partitions.entry(topic.name.clone()).or_default().extend(&topic.partitions);
     }
-    codes.fill(call(broker, context, &transaction.transactional_id, Call::Add(producer, partitions)).await);
+    let add =
+        Call::Add(producer, partitions, TransactionVersion::of_request(context.api_version, FIRST_BROKER_VERSION));
+    codes.fill(call(broker, context, &transaction.transactional_id, add).await);
     Ok(codes)
 }

@@ -1,20 +1,21 @@
 //! AlterConfigs (key 33), versions 0–2, and IncrementalAlterConfigs (key 44), versions 0–1.
 //!
-//! The controller decides both. As in Kafka, the broker first checks what depends on its own properties file: the thread counts.
-//! It changes its log levels by itself.
+//! The controller decides both. As in Kafka, the broker first checks what depends on its own properties file: the thread counts, and
+//! the cordoned directories. It changes its log levels by itself.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
-use kedge_config_schema::THREAD_COUNTS;
+use kedge_config_schema::{THREAD_COUNTS, list_parts};
 use kedge_controller::{
     ApiError,
     configs::{ConfigOperation, check_thread_count},
 };
-use kedge_metadata_state::image::ConfigResourceType;
+use kedge_metadata_state::image::{CORDONED_LOG_DIRS, ConfigResourceType};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
 };
+use kedge_protocol::ErrorCode;
 use kedge_protocol::messages::{
     AlterConfigsRequest, AlterConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
     alter_configs_response, incremental_alter_configs_response,
@@ -32,7 +33,7 @@ pub(crate) async fn handle(
     request.resources.retain(|resource| {
         // A config that the request leaves out is deleted.
         let value = |name: &str| resource.configs.iter().find(|config| config.name == name)?.value.as_deref();
-        let changes = THREAD_COUNTS.into_iter().map(|name| (name, value(name)));
+        let changes = THREAD_COUNTS.into_iter().chain([CORDONED_LOG_DIRS]).map(|name| (name, value(name)));
         let Some(error) = refusal(&broker, &context, resource.resource_type, &resource.resource_name, changes) else {
             return true;
         };
@@ -108,8 +109,20 @@ fn refusal<'a>(
     let overrides = image.configs.get(ConfigResourceType::Broker, &broker.broker_id.to_string());
     let is_overridden = |name: &str| resource_name.is_empty() && overrides.is_some_and(|own| own.contains_key(name));
     let mut effective = changes.filter(|(name, _)| !is_overridden(name));
-    let error =
-        effective.find_map(|(name, value)| check_thread_count(&image, file, resource_name, name, value).err())?;
+    let error = effective.find_map(|(name, value)| match name {
+        CORDONED_LOG_DIRS => unknown_directory(broker, value?),
+        _ => check_thread_count(&image, file, resource_name, name, value).err(),
+    })?;
     // The message contains the current value. An unauthorized client gets the controller's refusal instead.
     context.would_authorize(Operation::AlterConfigs, Resource::Cluster).then_some(error)
+}
+
+/// The refusal of a `cordoned.log.dirs` that is neither `*` nor a list of this broker's log directories.
+fn unknown_directory(broker: &Broker, value: &str) -> Option<ApiError> {
+    let is_known = |part: &&str| value.trim() == "*" || broker.config.log_dirs.iter().any(|dir| dir == Path::new(part));
+    let unknown = list_parts(value).find(|part| !is_known(part))?;
+    let why = format!(
+        "Invalid entry in {CORDONED_LOG_DIRS}: {unknown:.255}. All cordoned log dirs must be entries of log.dirs or log.dir."
+    );
+    Some(ApiError::new(ErrorCode::INVALID_REQUEST, why))
 }

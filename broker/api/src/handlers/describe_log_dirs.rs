@@ -1,6 +1,6 @@
 //! DescribeLogDirs (key 35), versions 0–5: what this broker's log directories hold, and how full their disks are (KIP-113, KIP-827).
 //!
-//! - v3: an error of the whole request. v4: total and usable bytes. v5: whether a directory is cordoned, which none is.
+//! - v3: an error of the whole request. v4: total and usable bytes. v5: whether a directory is cordoned.
 //! - A replica that moves to another directory is there as well, as a future one.
 
 use std::{
@@ -99,7 +99,7 @@ fn describe_dir(replicas: &ReplicaManager, dir: &LogDirInfo, logs: &[HeldLog]) -
         topics: topics.collect(),
         total_bytes,
         usable_bytes,
-        ..Default::default()
+        is_cordoned: dir.is_cordoned,
     }
 }
 

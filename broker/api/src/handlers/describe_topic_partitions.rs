@@ -74,8 +74,8 @@ pub(crate) async fn handle(
                 leader_epoch: shown.leader_epoch,
                 replica_nodes: partition.replicas.clone(),
                 isr_nodes: partition.isr.clone(),
-                eligible_leader_replicas: Some(Vec::new()),
-                last_known_elr: Some(Vec::new()),
+                eligible_leader_replicas: Some(partition.elr.clone()),
+                last_known_elr: Some(partition.last_known_elr.clone()),
                 offline_replicas: shown.offline_replicas,
             });
         }

@@ -64,7 +64,7 @@ mod tests {
         assert!(response.finalized_features.is_empty());
         image.features.metadata_version = Some(MetadataVersion::LATEST);
         fill(&mut response, &image, 5);
-        let (finalized, supported) = (&response.finalized_features[0], &response.supported_features[2]);
+        let (finalized, supported) = (&response.finalized_features[0], &response.supported_features[3]);
         let level = MetadataVersion::LATEST.feature_level();
         assert_eq!((finalized.name.as_str(), finalized.max_version_level), ("metadata.version", level));
         assert_eq!((supported.max_version, response.finalized_features_epoch), (level, 5));

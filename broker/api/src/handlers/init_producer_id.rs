@@ -5,10 +5,7 @@
 
 use std::sync::Arc;
 
-use kedge_coordinator::{
-    machine::Producer,
-    transactions::{Call, Reply},
-};
+use kedge_coordinator::{machine::Producer, transactions::Call};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -19,7 +16,7 @@ use kedge_protocol::{
     messages::{InitProducerIdRequest, InitProducerIdResponse},
 };
 
-use super::transactional::{for_version, may_write};
+use super::transactional::{call_with_new_id, for_version, may_write};
 use crate::services::Broker;
 
 const FIRST_FENCED_VERSION: i16 = 4;
@@ -58,13 +55,6 @@ async fn init(
         return Ok((broker.producer_ids.next(&broker.link).await?, 0));
     };
     let expected = (request.producer_id != NO_PRODUCER_ID).then_some((request.producer_id, request.producer_epoch));
-    let mut fresh_id = None;
-    loop {
-        let call = Call::Init { timeout_ms: request.transaction_timeout_ms, expected, fresh_id };
-        match broker.transactions.call(transactional_id, call).await {
-            Reply::Done(producer) => return Ok(producer),
-            Reply::Refused(error) => return Err(error),
-            Reply::NeedsProducerId => fresh_id = Some(broker.producer_ids.next(&broker.link).await?),
-        }
-    }
+    let timeout_ms = request.transaction_timeout_ms;
+    call_with_new_id(broker, transactional_id, |fresh_id| Call::Init { timeout_ms, expected, fresh_id }).await
 }

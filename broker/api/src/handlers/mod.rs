@@ -63,7 +63,8 @@ use kedge_protocol::{
         ListClientMetricsResourcesRequest, ListGroupsRequest, ListOffsetsRequest, ListPartitionReassignmentsRequest,
         ListTransactionsRequest, MetadataRequest, OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRequest,
         OffsetForLeaderEpochRequest, RemoveRaftVoterRequest, RenewDelegationTokenRequest, SyncGroupRequest,
-        TxnOffsetCommitRequest, UnregisterBrokerRequest, UpdateFeaturesRequest, WriteTxnMarkersRequest,
+        TxnOffsetCommitRequest, UnregisterBrokerRequest, UnregisterControllerRequest, UpdateFeaturesRequest,
+        WriteTxnMarkersRequest,
     },
     scrub::ScrubRequest,
 };
@@ -77,7 +78,8 @@ use crate::services::Broker;
 ///
 /// Clients are offered the later versions only under a quorum. On ZooKeeper, a topic's ID can be provisional, and an old controller would
 /// not understand the forwarded requests.
-const LAST_ZOOKEEPER_VERSIONS: [(ApiKey, i16); 12] = [
+const LAST_ZOOKEEPER_VERSIONS: [(ApiKey, i16); 16] = [
+    (ApiKey::PRODUCE, 11),
     (ApiKey::FETCH, 17),
     (ApiKey::LIST_OFFSETS, 9),
     (ApiKey::METADATA, 12),
@@ -85,6 +87,9 @@ const LAST_ZOOKEEPER_VERSIONS: [(ApiKey, i16); 12] = [
     (ApiKey::OFFSET_FETCH, 9),
     (ApiKey::DESCRIBE_GROUPS, 5),
     (ApiKey::API_VERSIONS, 4),
+    (ApiKey::END_TXN, 4),
+    (ApiKey::WRITE_TXN_MARKERS, 1),
+    (ApiKey::TXN_OFFSET_COMMIT, 4),
     (ApiKey::DESCRIBE_LOG_DIRS, 4),
     (ApiKey::DELETE_GROUPS, 2),
     (ApiKey::ALTER_PARTITION_REASSIGNMENTS, 0),
@@ -122,9 +127,9 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(InitProducerIdRequest, 0..=5, init_producer_id::handle);
     serve!(AddPartitionsToTxnRequest, 0..=5, add_partitions_to_txn::handle);
     serve!(AddOffsetsToTxnRequest, 0..=4, add_offsets_to_txn::handle);
-    serve!(TxnOffsetCommitRequest, 0..=4, txn_offset_commit::handle);
-    serve!(EndTxnRequest, 0..=4, end_txn::handle);
-    serve!(WriteTxnMarkersRequest, 0..=1, write_txn_markers::handle);
+    serve!(TxnOffsetCommitRequest, 0..=6, txn_offset_commit::handle);
+    serve!(EndTxnRequest, 0..=5, end_txn::handle);
+    serve!(WriteTxnMarkersRequest, 0..=2, write_txn_markers::handle);
     serve!(DescribeTransactionsRequest, 0..=0, describe_transactions::handle);
     serve!(ListTransactionsRequest, 0..=2, list_transactions::handle);
     serve!(DescribeProducersRequest, 0..=0, describe_producers::handle);
@@ -146,6 +151,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(AlterPartitionReassignmentsRequest, 0..=1, forward::handle);
     serve!(ListPartitionReassignmentsRequest, 0..=0, forward::handle);
     serve!(UnregisterBrokerRequest, 0..=0, forward::handle);
+    serve!(UnregisterControllerRequest, 0..=0, forward::handle);
     serve!(DescribeQuorumRequest, 0..=2, forward::handle);
     serve!(AddRaftVoterRequest, 0..=0, forward::handle);
     serve!(RemoveRaftVoterRequest, 0..=0, forward::handle);
@@ -163,12 +169,13 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(DescribeDelegationTokenRequest, 0..=3, security::describe_tokens);
     table.identify_as(&broker.cluster_id, broker.broker_id);
     table.report_features(features::of_broker(broker.image.clone()));
-    // Kafka's ZooKeeper-mode brokers do not have the first six. There, the ephemeral is the registration: to take it away from a
+    // Kafka's ZooKeeper-mode brokers do not have the first seven. There, the ephemeral is the registration: to take it away from a
     // live broker would leave it leading in an old epoch. The last: nothing may ever be finalized in `/feature`.
     let image = broker.image.clone();
     let is_kraft = move || image.load().image.dialect.authority == Authority::KRaft;
     let on_quorum = [
         ApiKey::UNREGISTER_BROKER,
+        ApiKey::UNREGISTER_CONTROLLER,
         ApiKey::DESCRIBE_QUORUM,
         ApiKey::ADD_RAFT_VOTER,
         ApiKey::REMOVE_RAFT_VOTER,

@@ -1,7 +1,8 @@
-//! Produce (key 0), versions 0–11.
+//! Produce (key 0), versions 0–13.
 //!
 //! - v3: message format v2 with exactly one batch per partition, transactional id. v7: zstd. v8: which records are at fault.
 //!   v9: flexible. v10: who leads instead (KIP-951). v11: knows TRANSACTION_ABORTABLE.
+//! - v12: `transaction.version` 2, so the request also adds its partitions to the transaction. v13: topic IDs instead of names.
 //! - v0–2 carry message formats v0 and v1: a partition's messages become one batch.
 //! - The first batch of a transaction in a partition waits for its coordinator's word. Transactions are not passed on to a new leader.
 //! - A request that waits for replication holds up the next one of its connection only as far as [`Pipelining`] says.
@@ -10,8 +11,12 @@
 use std::{ops::RangeInclusive, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use kedge_coordinator::{internal_topics, machine::Producer, transactions::Offered};
-use kedge_metadata_state::{Image, TopicIdPartition};
+use kedge_coordinator::{
+    internal_topics,
+    machine::{Producer, TransactionVersion},
+    transactions::Offered,
+};
+use kedge_metadata_state::{Image, TopicId, TopicIdPartition, image::TopicImage};
 use kedge_net::{
     blocking::may_block,
     context::{Operation, RequestContext, Resource},
@@ -36,13 +41,15 @@ use kedge_replica::{
 
 use crate::services::Broker;
 
-pub(crate) const VERSIONS: RangeInclusive<i16> = 0..=11;
+pub(crate) const VERSIONS: RangeInclusive<i16> = 0..=13;
 /// First version with message format v2.
 const FIRST_RECORD_BATCH_VERSION: i16 = 3;
 const FIRST_STORAGE_ERROR_VERSION: i16 = 4;
 const FIRST_ZSTD_VERSION: i16 = 7;
 const FIRST_LEADER_HINT_VERSION: i16 = 10;
 const FIRST_ABORTABLE_VERSION: i16 = 11;
+const FIRST_ADDING_VERSION: i16 = 12;
+const FIRST_TOPIC_ID_VERSION: i16 = 13;
 /// What the old messages of one partition may unpack to, and what those of a request may grow by.
 const UNPACKED_BYTES_MAX: usize = 64 << 20;
 /// Kafka's own tools may write internal topics under this client id.
@@ -57,12 +64,19 @@ pub(crate) async fn handle(
     let (acks, mut room_bytes) = (request.acks, UNPACKED_BYTES_MAX);
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
     let refused = refusal(&context, &request);
-    let mut topic_names: Vec<String> = Vec::with_capacity(request.topic_data.len());
+    let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
+    if is_by_id && request.topic_data.iter().any(|topic| topic.topic_id == TopicId::ZERO) {
+        // The cluster has returned to brokers without topic IDs. On a new connection, the client chooses an older version.
+        return Progress::Done(Answer::Close("a Produce request of version 13 has no topic ID".to_owned()));
+    }
+    let mut topics: Vec<TopicProduceResponse> = Vec::with_capacity(request.topic_data.len());
     let mut partitions: Vec<RequestedPartition> = Vec::new();
     let mut entries: Vec<(TopicIdPartition, Bytes)> = Vec::new();
     for topic in request.topic_data {
-        let refused = refused.or_else(|| {
-            let may_write = context.authorize(Operation::Write, Resource::Topic(&topic.name));
+        let known = if is_by_id { image.topics.by_id.get(&topic.topic_id) } else { image.topics.get(&topic.name) };
+        let name = known.map_or(&topic.name, |known| &known.name);
+        let refused = refused.or((is_by_id && known.is_none()).then_some(ErrorCode::UNKNOWN_TOPIC_ID)).or_else(|| {
+            let may_write = context.authorize(Operation::Write, Resource::Topic(name));
             (!may_write).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
         });
         for data in topic.partition_data {
@@ -72,10 +86,13 @@ pub(crate) async fn handle(
             };
             let admitted = match refused {
                 Some(code) => Err(code),
-                None => admit(&image, &context, acks, &topic.name, data.index),
+                None => admit(known.map(Arc::as_ref), &context, acks, data.index),
             };
             if admitted == Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
-                broker.replicas.note_unknown_partition(&topic.name, data.index, &records);
+                broker.replicas.note_unknown_partition(name, data.index, &records);
+            } else if admitted == Err(ErrorCode::UNKNOWN_TOPIC_ID) {
+                let id = TopicIdPartition { topic_id: topic.topic_id, partition_id: data.index };
+                broker.replicas.note_rejected(id, &records, ErrorCode::UNKNOWN_TOPIC_ID);
             }
             let admitted = admitted.and_then(|id| {
                 let is_converted = is_old_format(&records, context.api_version);
@@ -86,12 +103,16 @@ pub(crate) async fn handle(
                 entries.push((id, batch));
                 Ok(id)
             });
-            partitions.push(RequestedPartition { topic: topic_names.len(), index: data.index, admitted });
+            partitions.push(RequestedPartition { topic: topics.len(), index: data.index, admitted });
         }
-        topic_names.push(topic.name);
+        topics.push(TopicProduceResponse {
+            name: topic.name,
+            topic_id: topic.topic_id,
+            partition_responses: Vec::new(),
+        });
     }
     let pipelining = broker.replicas.pipelining(&image, &entries);
-    let outline = Outline { context, acks, topic_names, partitions };
+    let outline = Outline { context, acks, topics, partitions };
     let write = move |entries| write(broker, image, outline, request.transactional_id, entries, timeout);
     match pipelining {
         Pipelining::Off => Progress::Deferred(Box::pin(async { write(entries).await.finished().await })),
@@ -152,7 +173,8 @@ async fn write(
 struct Outline {
     context: RequestContext,
     acks: i16,
-    topic_names: Vec<String>,
+    /// The response's topics, still without their partitions.
+    topics: Vec<TopicProduceResponse>,
     partitions: Vec<RequestedPartition>,
 }
 
@@ -168,9 +190,9 @@ impl Outline {
             (asked, result)
         });
         if self.acks == 0 {
-            return acks_zero(&self.topic_names, results);
+            return acks_zero(&self.topics, results);
         }
-        respond(broker, &self.context, self.topic_names, results).into()
+        respond(broker, &self.context, self.topics, results).into()
     }
 }
 
@@ -200,7 +222,8 @@ async fn append_in_transaction(
         })
     });
     let offered: Vec<Offered<'_>> = offered.collect();
-    let mut guards = broker.transactions.admit(transactional_id, producer, &offered).await.into_iter();
+    let version = TransactionVersion::of_request(context.api_version, FIRST_ADDING_VERSION);
+    let mut guards = broker.transactions.admit(transactional_id, producer, &offered, version).await.into_iter();
     let mut appends = begin();
     for ((id, records), header) in entries.into_iter().zip(headers) {
         match header.map_or(Ok(None), |_| guards.next().expect("one for each that was offered")) {
@@ -272,27 +295,26 @@ fn as_batch(records: Bytes, api_version: i16, room_bytes: &mut usize) -> Result<
 
 /// What can be said of a partition before anything is appended.
 fn admit(
-    image: &Image,
+    topic: Option<&TopicImage>,
     context: &RequestContext,
     acks: i16,
-    topic_name: &str,
     partition_id: i32,
 ) -> Result<TopicIdPartition, ErrorCode> {
-    let topic = image.topics.get(topic_name).ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
+    let topic = topic.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     if !topic.partitions.contains_key(&partition_id) {
         return Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
     }
     if !matches!(acks, -1..=1) {
         return Err(ErrorCode::INVALID_REQUIRED_ACKS);
     }
-    if internal_topics::is_internal(topic_name) && context.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
+    if internal_topics::is_internal(&topic.name) && context.client_id.as_deref() != Some(ADMIN_CLIENT_ID) {
         return Err(ErrorCode::INVALID_TOPIC_EXCEPTION);
     }
     Ok(TopicIdPartition { topic_id: topic.topic_id, partition_id })
 }
 
 fn acks_zero(
-    topic_names: &[String],
+    topics: &[TopicProduceResponse],
     results: impl Iterator<Item = (RequestedPartition, Result<Appended, ProduceFailure>)>,
 ) -> Answer<ProduceResponse> {
     let mut errors = ErrorCounts::default();
@@ -301,7 +323,8 @@ fn acks_zero(
         let code = result.err().map_or(ErrorCode::NONE, |failure| failure.code);
         errors.add(code);
         if !code.is_none() && reason.is_none() {
-            let topic_name = &topic_names[asked.topic];
+            let TopicProduceResponse { name, topic_id, .. } = &topics[asked.topic];
+            let topic_name = if name.is_empty() { topic_id.to_string() } else { name.clone() };
             reason = Some(format!("a Produce request with acks=0 to {topic_name}-{} failed: {code}", asked.index));
         }
     }
@@ -311,14 +334,12 @@ fn acks_zero(
 fn respond(
     broker: &Broker,
     context: &RequestContext,
-    topic_names: Vec<String>,
+    mut responses: Vec<TopicProduceResponse>,
     results: impl Iterator<Item = (RequestedPartition, Result<Appended, ProduceFailure>)>,
 ) -> ProduceResponse {
     // Loaded again: the hint must be the newest there is.
     let image = broker.image.load().image;
     let mut nodes = HintedNodes::default();
-    let named = topic_names.into_iter().map(|name| TopicProduceResponse { name, partition_responses: Vec::new() });
-    let mut responses: Vec<TopicProduceResponse> = named.collect();
     for (asked, result) in results {
         let mut response = partition_response(asked.index, result);
         if response.error_code == ErrorCode::KAFKA_STORAGE_ERROR.0 && context.api_version < FIRST_STORAGE_ERROR_VERSION

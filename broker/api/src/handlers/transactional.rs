@@ -1,6 +1,9 @@
 //! What the calls of a transactional producer have in common.
 
-use kedge_coordinator::transactions::{Call, Reply};
+use kedge_coordinator::{
+    machine::Producer,
+    transactions::{Call, Reply},
+};
 use kedge_net::context::{Operation, RequestContext, Resource};
 use kedge_protocol::ErrorCode;
 
@@ -26,6 +29,22 @@ pub(super) async fn call(broker: &Broker, context: &RequestContext, transactiona
     match broker.transactions.call(transactional_id, call).await {
         Reply::Done(_) => ErrorCode::NONE,
         Reply::Refused(error) => for_version(error, context.api_version >= FIRST_FENCED_VERSION),
-        Reply::NeedsProducerId => unreachable!("only InitProducerId gives one out"),
+        Reply::NeedsProducerId => unreachable!("this call takes no new producer ID"),
+    }
+}
+
+/// Makes a call that can need a new producer ID, and returns the producer that continues.
+pub(super) async fn call_with_new_id(
+    broker: &Broker,
+    transactional_id: &str,
+    call_with: impl Fn(Option<i64>) -> Call,
+) -> Result<Producer, ErrorCode> {
+    let mut fresh_id = None;
+    loop {
+        match broker.transactions.call(transactional_id, call_with(fresh_id)).await {
+            Reply::Done(producer) => return Ok(producer),
+            Reply::Refused(error) => return Err(error),
+            Reply::NeedsProducerId => fresh_id = Some(broker.producer_ids.next(&broker.link).await?),
+        }
     }
 }

@@ -1,13 +1,16 @@
-//! TxnOffsetCommit (key 28), versions 0–4: offsets that count once their transaction is committed.
+//! TxnOffsetCommit (key 28), versions 0–6: offsets that count once their transaction is committed.
 //!
 //! - v2: leader epochs; the client knows COORDINATOR_LOAD_IN_PROGRESS. v3: member and generation, which fence a former member (KIP-447).
 //!   v4: knows TRANSACTION_ABORTABLE.
+//! - v5: `transaction.version` 2, so the request also adds its partition to the transaction.
+//! - v6: topic IDs instead of names. The client knows GROUP_ID_NOT_FOUND and STALE_MEMBER_EPOCH.
 
 use std::sync::Arc;
 
 use kedge_coordinator::{
     groups::{core::CommitRequest, group::CommittedOffset, topic_ids::id_to_store},
     internal_topics::GROUP_METADATA_TOPIC,
+    machine::TransactionVersion,
     transactions::Offered,
 };
 use kedge_net::{
@@ -28,6 +31,8 @@ use crate::services::Broker;
 
 const FIRST_LOADING_VERSION: i16 = 2;
 const FIRST_ABORTABLE_VERSION: i16 = 4;
+const FIRST_ADDING_VERSION: i16 = 5;
+const FIRST_TOPIC_ID_VERSION: i16 = 6;
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -40,12 +45,14 @@ pub(crate) async fn handle(
     });
     let (image, now_ms) = (broker.image.load().image, broker.clock.now_ms());
     let (mut response, mut offsets) = (TxnOffsetCommitResponse::default(), Vec::new());
+    let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
     for topic in &request.topics {
-        let refusal = refusal.or_else(|| {
-            let is_allowed = context.authorize(Operation::Read, Resource::Topic(&topic.name));
+        let known = if is_by_id { image.topics.by_id.get(&topic.topic_id) } else { image.topics.get(&topic.name) };
+        let name = known.map_or(&topic.name, |known| &known.name);
+        let refusal = refusal.or((is_by_id && known.is_none()).then_some(ErrorCode::UNKNOWN_TOPIC_ID)).or_else(|| {
+            let is_allowed = context.authorize(Operation::Read, Resource::Topic(name));
             (!is_allowed).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
         });
-        let known = image.topics.get(&topic.name);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
             let partition_index = partition.partition_index;
@@ -61,12 +68,16 @@ pub(crate) async fn handle(
                     expire_timestamp_ms: None,
                     record_offset: -1,
                 };
-                offsets.push(((topic.name.clone(), partition_index), offset));
+                offsets.push(((name.clone(), partition_index), offset));
             }
             let error_code = refusal.unwrap_or(ErrorCode::NONE).0;
             partitions.push(TxnOffsetCommitResponsePartition { partition_index, error_code });
         }
-        response.topics.push(TxnOffsetCommitResponseTopic { name: topic.name.clone(), partitions });
+        response.topics.push(TxnOffsetCommitResponseTopic {
+            name: topic.name.clone(),
+            topic_id: topic.topic_id,
+            partitions,
+        });
     }
     if offsets.is_empty() {
         return response.into();
@@ -78,11 +89,13 @@ pub(crate) async fn handle(
         generation_id: request.generation_id,
         member_id,
         group_instance_id: request.group_instance_id,
+        reports_missing_group: is_by_id,
         offsets,
         ..Default::default()
     };
     let producer = (request.producer_id, request.producer_epoch);
-    let codes = verify_and_commit(&broker, &request.transactional_id, producer, commit).await;
+    let version = TransactionVersion::of_request(context.api_version, FIRST_ADDING_VERSION);
+    let codes = verify_and_commit(&broker, &request.transactional_id, producer, version, commit).await;
     let admitted = response.topics.iter_mut().flat_map(|topic| &mut topic.partitions).filter(|it| it.error_code == 0);
     for (partition, code) in admitted.zip(codes.unwrap_or_else(|for_all| vec![for_all; count])) {
         partition.error_code = match code {
@@ -92,6 +105,7 @@ pub(crate) async fn handle(
             ErrorCode::COORDINATOR_LOAD_IN_PROGRESS if context.api_version < FIRST_LOADING_VERSION => {
                 ErrorCode::COORDINATOR_NOT_AVAILABLE.0
             }
+            ErrorCode::STALE_MEMBER_EPOCH if !is_by_id => ErrorCode::ILLEGAL_GENERATION.0,
             code => code.0,
         };
     }
@@ -103,6 +117,7 @@ async fn verify_and_commit(
     broker: &Broker,
     transactional_id: &str,
     producer: (i64, i16),
+    version: TransactionVersion,
     commit: CommitRequest,
 ) -> Result<Vec<ErrorCode>, ErrorCode> {
     let elsewhere = |error| match error {
@@ -116,6 +131,7 @@ async fn verify_and_commit(
         .identify(GROUP_METADATA_TOPIC, broker.groups.partition_for(&commit.group_id))
         .map_err(elsewhere)?;
     let offered = [Offered { topic: GROUP_METADATA_TOPIC, id, sequence: NO_SEQUENCE }];
-    let guard = broker.transactions.admit(transactional_id, producer, &offered).await.remove(0).map_err(elsewhere)?;
+    let guard =
+        broker.transactions.admit(transactional_id, producer, &offered, version).await.remove(0).map_err(elsewhere)?;
     Ok(broker.groups.commit(CommitRequest { transaction: Some((producer, guard)), ..commit }).await)
 }

@@ -1,11 +1,11 @@
-//! WriteTxnMarkers (key 27), versions 0–1: of a coordinator, or of an operator who aborts a transaction that hangs.
+//! WriteTxnMarkers (key 27), versions 0–2: of a coordinator, or of an operator who aborts a transaction that hangs.
 //!
 //! Every partition that was asked for is answered, and only when its marker is on every in-sync replica.
 
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use kedge_coordinator::machine::Marker;
+use kedge_coordinator::machine::{Marker, TransactionVersion};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -38,6 +38,7 @@ pub(crate) async fn handle(
             producer: (asked.producer_id, asked.producer_epoch),
             is_commit: asked.transaction_result,
             coordinator_epoch: asked.coordinator_epoch,
+            version: TransactionVersion::at_level(asked.transaction_version.into()),
         };
         for topic in &asked.topics {
             let write = |partition: &i32| broker.transactions.markers().write(marker, &topic.name, *partition);

@@ -51,7 +51,7 @@ mod versions {
     use super::RangeInclusive;
 
     pub(super) const BROKER_REGISTRATION: RangeInclusive<i16> = 2..=4;
-    pub(super) const BROKER_HEARTBEAT: RangeInclusive<i16> = 1..=1;
+    pub(super) const BROKER_HEARTBEAT: RangeInclusive<i16> = 1..=2;
     pub(super) const ALTER_PARTITION: RangeInclusive<i16> = 2..=3;
     pub(super) const ALLOCATE_PRODUCER_IDS: RangeInclusive<i16> = 0..=0;
     pub(super) const ASSIGN_REPLICAS_TO_DIRS: RangeInclusive<i16> = 0..=0;
@@ -181,6 +181,7 @@ impl ControllerLink for KRaftLink {
             want_fence: heartbeat.want_fence || is_stalled,
             want_shut_down: heartbeat.want_shut_down,
             offline_log_dirs: heartbeat.offline_log_dirs,
+            cordoned_log_dirs: heartbeat.cordoned_log_dirs,
         };
         let (spoken, timeout) = (versions::BROKER_HEARTBEAT, self.heartbeat_timeout);
         let answer = self.heartbeats.call(spoken, timeout, |_| request.clone(), |response| response.error_code);

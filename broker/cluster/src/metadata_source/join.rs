@@ -104,6 +104,7 @@ impl Joiner {
             want_fence: false,
             want_shut_down: false,
             offline_log_dirs: Vec::new(),
+            cordoned_log_dirs: None,
         };
         match quorum.heartbeat(heartbeat).await {
             Err(LinkError::Refused(error @ (ErrorCode::STALE_BROKER_EPOCH | ErrorCode::BROKER_ID_NOT_REGISTERED))) => {

@@ -8,7 +8,8 @@ use kedge_protocol::{
         CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeQuorumRequest, DescribeQuorumResponse,
         ElectLeadersRequest, ElectLeadersResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
         ListPartitionReassignmentsRequest, ListPartitionReassignmentsResponse, UnregisterBrokerRequest,
-        UnregisterBrokerResponse, UpdateFeaturesRequest, UpdateFeaturesResponse, alter_configs_response,
+        UnregisterBrokerResponse, UnregisterControllerRequest, UnregisterControllerResponse, UpdateFeaturesRequest,
+        UpdateFeaturesResponse, alter_configs_response,
         alter_partition_reassignments_response::{ReassignablePartitionResponse, ReassignableTopicResponse},
         create_partitions_response::CreatePartitionsTopicResult,
         create_topics_response::CreatableTopicResult,
@@ -157,6 +158,16 @@ impl Refusable for ListPartitionReassignmentsRequest {
 impl Refusable for UnregisterBrokerRequest {
     fn refused(&self, error: ErrorCode, message: &str) -> UnregisterBrokerResponse {
         UnregisterBrokerResponse { error_code: error.0, error_message: Some(message.to_owned()), ..Default::default() }
+    }
+}
+
+impl Refusable for UnregisterControllerRequest {
+    fn refused(&self, error: ErrorCode, message: &str) -> UnregisterControllerResponse {
+        UnregisterControllerResponse {
+            error_code: error.0,
+            error_message: Some(message.to_owned()),
+            ..Default::default()
+        }
     }
 }
 

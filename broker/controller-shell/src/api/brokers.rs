@@ -14,7 +14,7 @@ use kedge_protocol::{
     messages::{
         BrokerHeartbeatRequest, BrokerHeartbeatResponse, BrokerRegistrationRequest, BrokerRegistrationResponse,
         ControllerRegistrationRequest, ControllerRegistrationResponse, UnregisterBrokerRequest,
-        UnregisterBrokerResponse,
+        UnregisterBrokerResponse, UnregisterControllerRequest, UnregisterControllerResponse,
     },
 };
 
@@ -91,6 +91,7 @@ pub(crate) async fn broker_heartbeat(
         want_fence: request.want_fence,
         want_shut_down: request.want_shut_down,
         offline_directories: request.offline_log_dirs,
+        cordoned_directories: request.cordoned_log_dirs,
     };
     let decided = controller
         .decide_heartbeat(move |context, soft| {
@@ -149,6 +150,26 @@ pub(crate) async fn unregister_broker(
         .await;
     let error_code = flatten(decided).err().unwrap_or(ErrorCode::NONE);
     UnregisterBrokerResponse { error_code: error_code.0, ..Default::default() }.into()
+}
+
+pub(crate) async fn unregister_controller(
+    controller: ControllerHandle,
+    context: RequestContext,
+    request: UnregisterControllerRequest,
+) -> Answer<UnregisterControllerResponse> {
+    if !context.authorize(Operation::Alter, Resource::Cluster) {
+        let error_code = ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0;
+        return UnregisterControllerResponse { error_code, ..Default::default() }.into();
+    }
+    let unregister = move |context: &mut Context<'_>, _: &mut SoftState| {
+        controllers::unregister_controller(context, request.controller_id)
+    };
+    let (error_code, error_message) = match controller.decide_membership(unregister).await {
+        Ok(Ok(())) => (ErrorCode::NONE, None),
+        Ok(Err(error)) => (error.error_code, error.message),
+        Err(error) => (error.error_code(), Some(error.to_string())),
+    };
+    UnregisterControllerResponse { error_code: error_code.0, error_message, ..Default::default() }.into()
 }
 
 pub(crate) async fn controller_registration(

@@ -108,6 +108,7 @@ fn serve_forwardable_on_quorum(table: &mut ApiTable, controller: &ControllerHand
     serve_forwardable(table, controller);
     serve_security(table, controller);
     serve(table, controller, 0..=0, brokers::unregister_broker);
+    serve(table, controller, 0..=0, brokers::unregister_controller);
     let (node, log) = (controller.clone(), quorum.clone());
     table.serve(0..=2, move |context, request: UpdateFeaturesRequest| {
         features::update_features(node.clone(), log.clone(), context, request)
@@ -164,7 +165,7 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     table.serve(0..=4, move |context, request: BrokerRegistrationRequest| {
         brokers::broker_registration(node.clone(), log.clone(), context, request)
     });
-    serve(&mut table, controller, 0..=1, brokers::broker_heartbeat);
+    serve(&mut table, controller, 0..=2, brokers::broker_heartbeat);
     serve(&mut table, controller, 0..=0, brokers::controller_registration);
     serve(&mut table, controller, 2..=3, partitions::alter_partition);
     serve(&mut table, controller, compare_logs::VERSIONS, compare_logs::compare_logs);

@@ -235,6 +235,7 @@ impl World {
             want_fence: false,
             want_shut_down: false,
             offline_directories: Vec::new(),
+            cordoned_directories: None,
         };
         let answered = self.handle.decide_heartbeat(move |context, soft| match soft.is_frozen {
             true => kedge_controller::Decision::unchanged(

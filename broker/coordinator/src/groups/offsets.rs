@@ -107,11 +107,7 @@ impl Group {
             if request.is_before_epochs && needs_epochs {
                 return Err(ErrorCode::UNSUPPORTED_VERSION);
             }
-            return match group.check_epoch(&request.member_id, request.generation_id) {
-                // Producers know of generations alone.
-                Err(ErrorCode::STALE_MEMBER_EPOCH) if is_transactional => Err(ErrorCode::ILLEGAL_GENERATION),
-                checked => checked.map(drop),
-            };
+            return group.check_epoch(&request.member_id, request.generation_id).map(drop);
         }
         self.check_member(&request.member_id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation_id {

@@ -11,10 +11,12 @@
 //!
 //! A call that arrives during a write, or while markers are being written, waits for a moment. Kafka answers
 //! CONCURRENT_TRANSACTIONS at once, after which the Java client sleeps for 20 ms or for `retry.backoff.ms`. The wait is
-//! usually shorter.
+//! usually shorter. With `transaction.version` 2, several leaders add their partitions at once, and those that wait share
+//! one write.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 
@@ -24,7 +26,7 @@ use super::{
 };
 use crate::{
     internal_topics::TRANSACTION_STATE_TOPIC,
-    machine::{self, Framing, Loader, Machine, Producer, WaiterId, Write},
+    machine::{self, Framing, Loader, Machine, Producer, TransactionVersion, WaiterId, Write},
 };
 
 /// How long a call waits for its turn before it is told to come again. Far below any client's timeout: a call that its client has given
@@ -33,7 +35,7 @@ const TURN_MS: i64 = 250;
 /// Before a write that nobody waits for is tried again.
 const RETRY_MS: i64 = 200;
 
-/// The coordinator's settings from `server.properties`.
+/// The coordinator's settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
     /// `transaction.max.timeout.ms`.
@@ -42,6 +44,8 @@ pub struct Settings {
     pub id_expiration_ms: i64,
     /// `transaction.abort.timed.out.transaction.cleanup.interval.ms`: how long producers have after a load to find their coordinator.
     pub grace_ms: i64,
+    /// The finalized level of `transaction.version`.
+    pub feature_level: i16,
 }
 
 /// What an id is once its record is in the log.
@@ -50,7 +54,7 @@ pub struct Then {
     transactional_id: String,
     /// None: it is forgotten.
     next: Option<Transaction>,
-    waiter: Option<WaiterId>,
+    waiters: Vec<WaiterId>,
 }
 
 /// The markers of a prepared transaction. [`Core::marked`] has to be called when all are written.
@@ -62,6 +66,8 @@ pub struct Marking {
     pub producer: Producer,
     /// False for abort markers.
     pub is_commit: bool,
+    /// By which version the transaction ends.
+    pub version: TransactionVersion,
     /// Where they go.
     pub partitions: Partitions,
 }
@@ -81,8 +87,25 @@ struct Entry {
 #[derive(Debug)]
 struct Waiting {
     call: Call,
-    waiter: WaiterId,
+    waiters: Vec<WaiterId>,
     until_ms: i64,
+}
+
+impl Waiting {
+    /// Takes over another call, if both are of leaders that add partitions for the same producer.
+    fn absorb(&mut self, other: &Waiting) -> bool {
+        use TransactionVersion::V2;
+        let (Call::Add(producer, partitions, V2), Call::Add(other_producer, more, V2)) = (&mut self.call, &other.call)
+        else {
+            return false;
+        };
+        if producer != other_producer {
+            return false;
+        }
+        more.iter().for_each(|(topic, more)| partitions.entry(topic.clone()).or_default().extend(more));
+        self.waiters.extend(&other.waiters);
+        true
+    }
 }
 
 impl Entry {
@@ -110,6 +133,8 @@ impl Entry {
 #[derive(Debug)]
 pub struct Core {
     settings: Settings,
+    /// No broker that may become the coordinator is too old to read a record with tags.
+    peers_read_tags: bool,
     /// How far the time of day is ahead of `now_ms`.
     wall_ahead_ms: i64,
     /// No transaction is aborted for its age before this.
@@ -127,35 +152,45 @@ struct Turn<'a> {
     now_ms: i64,
     wall_ms: i64,
     grace_ends_ms: i64,
+    feature_level: i16,
+    peers_read_tags: bool,
     effects: &'a mut Vec<Effect>,
 }
 
 impl Turn<'_> {
     fn call(&mut self, waiting: Waiting) {
-        match self.entry.transaction.decide(&waiting.call, self.entry.is_writing, self.wall_ms) {
-            Decision::Refuse(error) => return self.effects.push(Effect::Reply(waiting.waiter, Reply::Refused(error))),
-            Decision::AskForProducerId => {
-                return self.effects.push(Effect::Reply(waiting.waiter, Reply::NeedsProducerId));
-            }
-            Decision::Write(next) => return self.write(Some(next), Some(waiting.waiter)),
-            Decision::Fence(next) => self.write(Some(next), None),
+        let version = TransactionVersion::at_level(self.feature_level);
+        match self.entry.transaction.decide(&waiting.call, self.entry.is_writing, version, self.wall_ms) {
+            Decision::Refuse(error) => return self.reply(waiting.waiters, Reply::Refused(error)),
+            Decision::AskForProducerId => return self.reply(waiting.waiters, Reply::NeedsProducerId),
+            Decision::Write(next) => return self.write(Some(next), waiting.waiters),
+            Decision::Fence(next) => self.write(Some(next), Vec::new()),
             Decision::Wait => {}
         }
-        self.turn_away();
-        self.entry.waiting = Some(Box::new(waiting));
+        if !self.entry.waiting.as_mut().is_some_and(|earlier| earlier.absorb(&waiting)) {
+            self.turn_away();
+            self.entry.waiting = Some(Box::new(waiting));
+        }
+    }
+
+    fn reply(&mut self, waiters: Vec<WaiterId>, reply: Reply) {
+        self.effects.extend(waiters.into_iter().map(|waiter| Effect::Reply(waiter, reply)));
     }
 
     /// Answers the waiting call, if there is one, with CONCURRENT_TRANSACTIONS.
     fn turn_away(&mut self) {
         if let Some(waiting) = self.entry.waiting.take() {
-            self.effects.push(Effect::Reply(waiting.waiter, Reply::Refused(ErrorCode::CONCURRENT_TRANSACTIONS)));
+            self.reply(waiting.waiters, Reply::Refused(ErrorCode::CONCURRENT_TRANSACTIONS));
         }
     }
 
-    fn write(&mut self, next: Option<Transaction>, waiter: Option<WaiterId>) {
+    fn write(&mut self, next: Option<Transaction>, waiters: Vec<WaiterId>) {
         self.entry.is_writing = true;
-        let records = vec![record(self.transactional_id, next.as_ref())];
-        let then = Then { transactional_id: self.transactional_id.to_owned(), next, waiter };
+        // A producer keeps to version 2 for a while after the level was lowered.
+        let needs_tags = next.as_ref().is_some_and(|next| next.version == TransactionVersion::V2);
+        let with_tags = self.feature_level > 0 || (needs_tags && self.peers_read_tags);
+        let records = vec![record(self.transactional_id, next.as_ref(), with_tags)];
+        let then = Then { transactional_id: self.transactional_id.to_owned(), next, waiters };
         self.effects.push(Effect::Write(Write { records, framing: Framing::Plain, then }));
     }
 
@@ -172,6 +207,7 @@ impl Turn<'_> {
                 transactional_id: self.transactional_id.to_owned(),
                 producer: transaction.producer,
                 is_commit: transaction.state == TransactionState::PrepareCommit,
+                version: transaction.version,
                 partitions: transaction.partitions.clone(),
             }));
         }
@@ -186,22 +222,23 @@ impl Turn<'_> {
         }
         let transaction = &self.entry.transaction;
         if transaction.state.is_prepared() {
-            return self.write(Some(transaction.completed(self.wall_ms)), None);
+            return self.write(Some(transaction.completed(self.wall_ms)), Vec::new());
         }
         let line =
             format!("Rolling back ongoing transaction for transactionalId {} due to timeout", self.transactional_id);
         self.effects.push(Effect::Log(line));
-        self.write(Some(transaction.fenced(self.wall_ms)), None);
+        let version = TransactionVersion::at_level(self.feature_level);
+        self.write(Some(transaction.fenced(version, self.wall_ms)), Vec::new());
     }
 
-    fn written(&mut self, next: Transaction, waiter: Option<WaiterId>) {
+    fn written(&mut self, next: Transaction, waiters: Vec<WaiterId>) {
         if next.state == TransactionState::Empty && next != self.entry.transaction {
             let (transactional_id, (producer_id, epoch)) = (self.transactional_id, next.producer);
             self.effects.push(Effect::Log(format!(
                 "Initialized transactionalId {transactional_id} with producerId {producer_id} and producer epoch {epoch}"
             )));
         }
-        self.effects.extend(waiter.map(|waiter| Effect::Reply(waiter, Reply::Done(next.producer))));
+        self.reply(waiters, Reply::Done(next.next_producer()));
         (self.entry.transaction, self.entry.is_writing) = (next, false);
         self.enter();
         if let Some(waiting) = self.entry.waiting.take() {
@@ -210,7 +247,7 @@ impl Turn<'_> {
     }
 
     /// Handles a failed write. The state in memory stays as it was, although the record may be in the log.
-    fn not_written(&mut self, error: ErrorCode, waiter: Option<WaiterId>) {
+    fn not_written(&mut self, error: ErrorCode, waiters: Vec<WaiterId>) {
         let code = match error {
             ErrorCode::NOT_LEADER_OR_FOLLOWER | ErrorCode::KAFKA_STORAGE_ERROR | ErrorCode::NOT_COORDINATOR => {
                 ErrorCode::NOT_COORDINATOR
@@ -218,7 +255,7 @@ impl Turn<'_> {
             ErrorCode::MESSAGE_TOO_LARGE | ErrorCode::RECORD_LIST_TOO_LARGE => ErrorCode::UNKNOWN_SERVER_ERROR,
             _ => ErrorCode::COORDINATOR_NOT_AVAILABLE,
         };
-        self.effects.extend(waiter.map(|waiter| Effect::Reply(waiter, Reply::Refused(code))));
+        self.reply(waiters, Reply::Refused(code));
         self.entry.is_writing = has_bug(PlantedBug::FailedWriteStaysPending);
         self.entry.due_ms = self.entry.due_ms.map(|due_ms| due_ms.max(self.now_ms + RETRY_MS));
         self.turn_away();
@@ -229,8 +266,16 @@ impl Core {
     fn turn(&mut self, transactional_id: &str, now_ms: i64, event: impl FnOnce(&mut Turn<'_>)) {
         let Some(entry) = self.entries.get_mut(transactional_id) else { return };
         let before = entry.deadline_ms();
-        let (wall_ms, grace_ends_ms) = (now_ms + self.wall_ahead_ms, self.grace_ends_ms);
-        event(&mut Turn { transactional_id, entry, now_ms, wall_ms, grace_ends_ms, effects: &mut self.effects });
+        event(&mut Turn {
+            transactional_id,
+            entry,
+            now_ms,
+            wall_ms: now_ms + self.wall_ahead_ms,
+            grace_ends_ms: self.grace_ends_ms,
+            feature_level: self.settings.feature_level,
+            peers_read_tags: self.peers_read_tags,
+            effects: &mut self.effects,
+        });
         let after = entry.deadline_ms();
         if before != after {
             if let Some(deadline_ms) = before {
@@ -258,8 +303,9 @@ impl Core {
         };
         match at_once {
             Some(reply) => self.effects.push(Effect::Reply(waiter, reply)),
-            None => self
-                .turn(transactional_id, now_ms, |turn| turn.call(Waiting { call, waiter, until_ms: now_ms + TURN_MS })),
+            None => self.turn(transactional_id, now_ms, |turn| {
+                turn.call(Waiting { call, waiters: vec![waiter], until_ms: now_ms + TURN_MS })
+            }),
         }
     }
 
@@ -278,6 +324,11 @@ impl Core {
             turn.entry.due_ms = Some(now_ms);
             turn.tick();
         });
+    }
+
+    /// Follows a change of `transaction.version`.
+    pub fn set_feature_level(&mut self, feature_level: i16) {
+        self.settings.feature_level = feature_level;
     }
 
     /// What is known of an id.
@@ -304,6 +355,7 @@ impl Machine for Core {
     fn start(settings: &Settings, loader: Loader<LoadedTransactions>, now_ms: i64, wall_ms: i64) -> Core {
         let mut core = Core {
             settings: settings.clone(),
+            peers_read_tags: true,
             wall_ahead_ms: wall_ms - now_ms,
             grace_ends_ms: now_ms + settings.grace_ms,
             entries: BTreeMap::new(),
@@ -325,6 +377,10 @@ impl Machine for Core {
         self.wall_ahead_ms = wall_ms - now_ms;
     }
 
+    fn set_oldest_peer_version(&mut self, oldest_peer_version: Release) {
+        self.peers_read_tags = oldest_peer_version >= Release::CURRENT;
+    }
+
     fn next_deadline_ms(&self) -> Option<i64> {
         self.deadlines.first().map(|(deadline_ms, _)| *deadline_ms)
     }
@@ -342,14 +398,14 @@ impl Machine for Core {
         let expired = self.entries.iter().filter(|(_, entry)| entry.is_expired(used_before_ms));
         let idle: Vec<String> = expired.map(|(id, _)| id.clone()).collect();
         for transactional_id in &idle {
-            self.turn(transactional_id, now_ms, |turn| turn.write(None, None));
+            self.turn(transactional_id, now_ms, |turn| turn.write(None, Vec::new()));
         }
     }
 
-    fn written(&mut self, now_ms: i64, Then { transactional_id, next, waiter }: Then, result: Result<i64, ErrorCode>) {
+    fn written(&mut self, now_ms: i64, Then { transactional_id, next, waiters }: Then, result: Result<i64, ErrorCode>) {
         match (result, next) {
-            (Err(error), _) => self.turn(&transactional_id, now_ms, |turn| turn.not_written(error, waiter)),
-            (Ok(_), Some(next)) => self.turn(&transactional_id, now_ms, |turn| turn.written(next, waiter)),
+            (Err(error), _) => self.turn(&transactional_id, now_ms, |turn| turn.not_written(error, waiters)),
+            (Ok(_), Some(next)) => self.turn(&transactional_id, now_ms, |turn| turn.written(next, waiters)),
             (Ok(_), None) => {
                 self.turn(&transactional_id, now_ms, |turn| turn.turn_away());
                 self.entries.remove(&transactional_id);

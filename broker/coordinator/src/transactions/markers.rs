@@ -54,8 +54,10 @@ impl Markers {
             self.groups.mark(partition, marker).await
         } else {
             let acks = if has_bug(PlantedBug::MarkerIsNotWaitedFor) { 1 } else { -1 };
-            let batch = marker.batch(self.clock.now_ms());
-            self.replicas.append(id, batch, acks, AppendOrigin::Coordinator, self.timeout).await.map(drop)
+            let entry = std::iter::once((id, marker.batch(self.clock.now_ms()), marker.guard()));
+            let mut results =
+                self.replicas.append_guarded(entry, acks, AppendOrigin::Coordinator, true, self.timeout).await;
+            results.remove(0).map(drop).map_err(|failure| failure.code)
         };
         written.map_err(|error| match error {
             ErrorCode::REQUEST_TIMED_OUT
@@ -73,8 +75,8 @@ impl Markers {
     ///
     /// A partition has at most one request in flight. A leader that hangs does not delay the retries for other leaders.
     pub(super) async fn send(&self, marking: &Marking, term: ShardTerm) {
-        let marker =
-            Marker { producer: marking.producer, is_commit: marking.is_commit, coordinator_epoch: term.leader_epoch };
+        let Marking { producer, is_commit, version, .. } = *marking;
+        let marker = Marker { producer, is_commit, coordinator_epoch: term.leader_epoch, version };
         let transactional_id = &marking.transactional_id;
         let mut unsent = marking.partitions.clone();
         let mut in_flight = FuturesUnordered::new();
@@ -145,8 +147,9 @@ impl Markers {
 
     /// The same on another broker. None if it has not answered.
     ///
-    /// A marker does not name its transaction, so a late copy would end the producer's next one. As in Kafka, a request that was sent
-    /// is therefore given up only if the leader closes the connection, or after `request.timeout.ms`.
+    /// Before `transaction.version` 2, a marker does not name its transaction, so a late copy would end the producer's next one. As
+    /// in Kafka, a request that was sent is therefore given up only if the leader closes the connection, or after
+    /// `request.timeout.ms`.
     async fn ask(
         &self,
         image: &Image,
@@ -156,7 +159,7 @@ impl Markers {
     ) -> Option<Vec<(String, i32)>> {
         let connection = tokio::select! {
             biased;
-            connection = self.leaders.connect(image, leader, ApiKey::WRITE_TXN_MARKERS, 0..=1, self.timeout) => connection.ok()?,
+            connection = self.leaders.connect(image, leader, ApiKey::WRITE_TXN_MARKERS, 0..=2, self.timeout) => connection.ok()?,
             () = self.until_a_leader_changes(leader, partitions) => return None,
         };
         let topics = partitions.iter().map(|(name, partitions)| WritableTxnMarkerTopic {
@@ -169,6 +172,7 @@ impl Markers {
             transaction_result: marker.is_commit,
             topics: topics.collect(),
             coordinator_epoch: marker.coordinator_epoch,
+            transaction_version: marker.version as i8,
         }];
         let times_out_at = Instant::now() + self.timeout;
         let answer = connection.call(&WriteTxnMarkersRequest { markers }, self.timeout).await;

@@ -30,6 +30,11 @@
 //! partitions, which reject the old instance from then on. A marker also carries the coordinator's leader epoch, and a
 //! partition rejects one that is below the last that it has seen for that producer.
 //!
+//! With `transaction.version` 2, the leader adds the partition in step 1, and the decision raises the producer's epoch.
+//! An epoch then has one transaction, so a late batch, EndTxn or marker cannot act on the next one: the coordinator and
+//! the partitions know it by its epoch. The producer learns the new epoch in step 2, but no leader accepts a batch of it
+//! before step 4, because the coordinator adds no partition until then.
+//!
 //! # What the order protects
 //!
 //! If a marker were sent before the decision is committed, a failover could lose the decision. The next coordinator
@@ -50,8 +55,8 @@
 //!
 //! # What is not guaranteed
 //!
-//! A marker and an EndTxn name a producer and its epoch, but no transaction. One that the network delays beyond the end
-//! of its transaction acts on the next one. Only `transaction.version` 2 prevents that, and Kedge does not offer it.
+//! Before version 2, a marker and an EndTxn name a producer and its epoch, but no transaction. One that the network
+//! delays beyond the end of its transaction acts on the next one.
 //! Verification is skipped if it is turned off, or if the coordinator is Apache Kafka before 3.6. As in Kafka, a
 //! verification succeeds from memory, so a replaced coordinator can admit a late batch of a transaction that its
 //! successor has ended. From ten seconds after it has loaded its log, a coordinator takes a partition that its metadata
@@ -68,7 +73,7 @@ mod verification;
 use std::{sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::Image;
+use kedge_metadata_state::{Image, metadata_version::TRANSACTION_VERSION_FEATURE};
 use kedge_metrics::Sensor;
 use kedge_net::{clock::SharedClock, connector::SharedConnector, pool::ConnectionPool};
 use kedge_protocol::ErrorCode;
@@ -131,6 +136,7 @@ impl TransactionCoordinator {
                 max_timeout_ms: config.transaction_max_timeout_ms,
                 id_expiration_ms: config.transactional_id_expiration_ms.into(),
                 grace_ms: config.transaction_abort_timed_out_transaction_cleanup_interval_ms.into(),
+                feature_level: 0,
             }),
             append_timeout: markers.timeout,
             expiry_interval: positive(config.transaction_remove_expired_transaction_cleanup_interval_ms),
@@ -168,10 +174,16 @@ impl TransactionCoordinator {
         self.shards.load_times()
     }
 
-    /// The image has changed: `__transaction_state` may be there now.
+    /// The image has changed: `__transaction_state` may be there now, or `transaction.version` may have another level.
     pub fn on_metadata(&self, image: &Image) {
         let topic = image.topics.get(TRANSACTION_STATE_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
+        let level = image.features.level(TRANSACTION_VERSION_FEATURE);
+        if std::mem::replace(&mut self.shards.settings().feature_level, level) != level {
+            for shard in self.shards.all() {
+                shard.tell(move |core, _| core.set_feature_level(level));
+            }
+        }
     }
 
     /// Gives up all ids.

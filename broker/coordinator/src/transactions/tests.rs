@@ -2,19 +2,23 @@
 
 use std::collections::VecDeque;
 
+use kedge_metadata_state::oldest_peer_version::Release;
 use kedge_protocol::{ErrorCode, batch::BatchBuilder, transaction_records::TransactionLogValue};
 
 use super::{
-    Call,
+    Call, Transaction,
     core::{Core, Effect, Settings, Then},
+    transaction::record,
 };
-use crate::machine::{Loader, Machine, Producer, WaiterId, Write, parse_versioned};
+use crate::machine::{Loader, Machine, Producer, TransactionVersion, WaiterId, Write, parse_versioned};
 
-const SETTINGS: Settings = Settings { max_timeout_ms: 900_000, id_expiration_ms: 1_000_000, grace_ms: 10_000 };
+const SETTINGS: Settings =
+    Settings { max_timeout_ms: 900_000, id_expiration_ms: 1_000_000, grace_ms: 10_000, feature_level: 0 };
 
 /// A core with one id `t`, driven by hand.
 struct Scene {
     core: Core,
+    feature_level: i16,
     now_ms: i64,
     calls: u64,
     writes: VecDeque<Write<Then>>,
@@ -25,7 +29,15 @@ struct Scene {
 impl Scene {
     fn new() -> Scene {
         let core = Core::start(&SETTINGS, Loader::default(), 0, 0);
-        Scene { core, now_ms: 0, calls: 0, writes: VecDeque::new(), log: BatchBuilder::new(0), text: String::new() }
+        Scene {
+            core,
+            feature_level: 0,
+            now_ms: 0,
+            calls: 0,
+            writes: VecDeque::new(),
+            log: BatchBuilder::new(0),
+            text: String::new(),
+        }
     }
 
     /// Producer 7 has a transaction open, under epoch 0, with a minute to live.
@@ -70,7 +82,7 @@ impl Scene {
 
     fn call(&mut self, call: Call) -> &mut Scene {
         self.calls += 1;
-        let event = format!("{}: {call:?}", self.calls);
+        let event = format!("{}: {call:?}", self.calls).replace(", V0)", ")");
         self.core.call(self.now_ms, "t", call, WaiterId(self.calls));
         self.settle(&event)
     }
@@ -80,7 +92,20 @@ impl Scene {
     }
 
     fn add(&mut self, producer: Producer, partition: i32) -> &mut Scene {
-        self.call(Call::Add(producer, [("orders".to_owned(), [partition].into())].into()))
+        let version = TransactionVersion::at_level(self.feature_level);
+        self.call(Call::Add(producer, [("orders".to_owned(), [partition].into())].into(), version))
+    }
+
+    fn end_epoch(&mut self, producer: Producer, is_commit: bool) -> &mut Scene {
+        self.call(Call::EndEpoch { producer, is_commit, fresh_id: None })
+    }
+
+    /// The same as [`Scene::open`] at `transaction.version` 2.
+    fn open_at_2() -> Scene {
+        let mut scene = Scene::new();
+        scene.feature_level = 2;
+        scene.take_over().init(None, Some(7)).stored().add((7, 0), 0).stored().text.clear();
+        scene
     }
 
     fn end_write(&mut self, result: Result<i64, ErrorCode>) -> &mut Scene {
@@ -108,8 +133,11 @@ impl Scene {
 
     fn take_over(&mut self) -> &mut Scene {
         let mut loader = Loader::default();
-        assert_eq!(loader.load(&self.log.clone().build()), Vec::<String>::new());
-        (self.core, self.writes) = (Core::start(&SETTINGS, loader, self.now_ms, self.now_ms), VecDeque::new());
+        if self.calls > 0 {
+            assert_eq!(loader.load(&self.log.clone().build()), Vec::<String>::new());
+        }
+        let settings = Settings { feature_level: self.feature_level, ..SETTINGS };
+        (self.core, self.writes) = (Core::start(&settings, loader, self.now_ms, self.now_ms), VecDeque::new());
         self.settle("another coordinator takes over")
     }
 }
@@ -184,6 +212,69 @@ fn the_last_epoch_is_kept_for_fencing() {
     scene.add(last, 0).stored().init(Some(last), None).stored().marked().stored();
     scene.init(Some(last), Some(8)).stored().init(Some(last), None).stored();
     insta::assert_snapshot!(scene.text);
+}
+
+#[test]
+fn with_version_2_each_transaction_has_its_own_epoch() {
+    let mut scene = Scene::open_at_2();
+    scene.end_epoch((7, 0), true).stored().add((7, 1), 1).add((7, 1), 2).add((7, 0), 3).marked().stored().stored();
+    scene.end_epoch((7, 0), true).end_epoch((7, 1), false).stored().take_over().marked().stored();
+    scene.end_epoch((7, 1), false).stored().end_epoch((7, 1), true).end_epoch((7, 2), true);
+    scene.end_epoch((7, 2), false).stored().marked().stored();
+    scene.add((7, 3), 0).stored().wait(60_000).stored().marked().stored().end_epoch((7, 3), false).stored();
+    insta::assert_snapshot!(scene.text);
+}
+
+#[test]
+fn with_version_2_the_last_epoch_leads_to_a_new_producer_id() {
+    let last = (7, i16::MAX - 1);
+    let mut text = String::new();
+    for is_timed_out in [false, true] {
+        let mut scene = Scene::open_at_2();
+        let mut used = Transaction { producer: last, ..scene.core.get("t").unwrap().clone() };
+        used.timeout_ms = if is_timed_out { 1 } else { used.timeout_ms };
+        let record = record("t", Some(&used), true);
+        scene.log.append(0, Some(&record.key), record.value.as_deref(), &[]);
+        scene.take_over();
+        if is_timed_out {
+            scene.wait(10_000).stored().marked().stored();
+        }
+        scene
+            .end_epoch(last, false)
+            .call(Call::EndEpoch { producer: last, is_commit: false, fresh_id: Some(8) })
+            .stored();
+        if !is_timed_out {
+            scene.take_over().marked().stored();
+        }
+        scene.take_over().end_epoch(last, false).stored().add((8, 0), 0).stored();
+        text += &scene.text;
+    }
+    insta::assert_snapshot!(text);
+}
+
+/// Apache Kafka takes the zombie's abort for a retry, and tells it the epoch of the other producer.
+#[test]
+fn a_fenced_producer_does_not_learn_the_epoch_of_a_successor_with_an_older_client() {
+    let mut scene = Scene::new();
+    scene.init(None, Some(7)).stored().init(None, None).stored().add((7, 1), 0).stored();
+    scene.call(Call::End((7, 1), false)).stored().marked().stored().text.clear();
+    assert!(scene.end_epoch((7, 0), false).text.contains("PRODUCER_FENCED"), "{}", scene.text);
+}
+
+#[test]
+fn a_record_has_tags_only_if_every_coordinator_can_read_them() {
+    for (level, version, oldest, expected) in [
+        (0, TransactionVersion::V0, Release::CURRENT, 0),
+        (1, TransactionVersion::V0, Release::CURRENT, 1),
+        (0, TransactionVersion::V2, Release::CURRENT, 1),
+        (0, TransactionVersion::V2, Release::TOPIC_IDS, 0),
+    ] {
+        let mut scene = Scene::open();
+        scene.core.set_feature_level(level);
+        scene.core.set_oldest_peer_version(oldest);
+        scene.call(Call::Add((7, 0), Default::default(), version));
+        assert_eq!(scene.writes[0].records[0].value.as_ref().unwrap()[..2], [0, expected]);
+    }
 }
 
 #[test]

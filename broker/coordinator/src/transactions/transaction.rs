@@ -1,18 +1,18 @@
 //! What is known of a transactional id, and its record in `__transaction_state`. Pure.
 //!
-//! Written as Kafka 3.9 does without `transaction.version`: keys and values in version 0. A record that an Apache coordinator cannot read
-//! makes it forget every id behind it.
+//! Values have version 0 unless `transaction.version` is enabled. A record that an old Apache Kafka coordinator cannot read makes it
+//! forget every ID behind it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use kedge_protocol::{
-    batch::{BatchHeader, RecordView},
+    batch::{BatchHeader, NO_PRODUCER_ID, RecordView},
     transaction_records::{PartitionsSchema, TransactionLogKey, TransactionLogValue},
     wire::DecodeError,
 };
 
-use crate::machine::{KeyedRecord, Loaded, Producer, parse_versioned, versioned};
+use crate::machine::{KeyedRecord, Loaded, Producer, TransactionVersion, parse_versioned, versioned};
 
 /// Partitions by their topic.
 pub type Partitions = BTreeMap<String, BTreeSet<i32>>;
@@ -67,6 +67,12 @@ pub struct Transaction {
     pub producer: Producer,
     /// Who asked for this epoch by naming its own (KIP-360): it gets the same answer again. Not in the log.
     pub(super) asked_by: Option<Producer>,
+    /// The producer ID before the last change. It differs only right after the epochs of that ID were used up.
+    pub(super) previous_id: i64,
+    /// The ID with which the producer continues, while the transaction that has used up its epochs is being ended.
+    pub(super) next_id: Option<i64>,
+    /// The version by which the transaction was last extended or ended.
+    pub(super) version: TransactionVersion,
     /// How long a transaction may be open.
     pub timeout_ms: i32,
     /// Its state.
@@ -80,14 +86,19 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// The ID and epoch with which the producer begins its next transaction.
+    pub(super) fn next_producer(&self) -> Producer {
+        self.next_id.map_or(self.producer, |next_id| (next_id, 0))
+    }
+
     /// Whether a partition belongs to it.
     pub fn has(&self, topic: &str, partition: i32) -> bool {
         self.partitions.get(topic).is_some_and(|partitions| partitions.contains(&partition))
     }
 }
 
-/// The record of an id; without a transaction its tombstone.
-pub(super) fn record(transactional_id: &str, transaction: Option<&Transaction>) -> KeyedRecord {
+/// The record of an ID, or its tombstone if there is no transaction. Only a value `with_tags` has what version 2 needs.
+pub(super) fn record(transactional_id: &str, transaction: Option<&Transaction>, with_tags: bool) -> KeyedRecord {
     let topic = |(topic, partitions): (&String, &BTreeSet<i32>)| PartitionsSchema {
         topic: topic.clone(),
         partition_ids: partitions.iter().copied().collect(),
@@ -102,9 +113,12 @@ pub(super) fn record(transactional_id: &str, transaction: Option<&Transaction>) 
             .then(|| transaction.partitions.iter().map(topic).collect()),
         transaction_last_update_timestamp_ms: transaction.update_ms,
         transaction_start_timestamp_ms: transaction.start_ms,
+        previous_producer_id: if with_tags { transaction.previous_id } else { NO_PRODUCER_ID },
+        next_producer_id: transaction.next_id.filter(|_| with_tags).unwrap_or(NO_PRODUCER_ID),
+        client_transaction_version: if with_tags { transaction.version as i16 } else { 0 },
     });
     let key = TransactionLogKey { transactional_id: transactional_id.to_owned() };
-    KeyedRecord::new(versioned(0, &key), value.map(|value| versioned(0, &value)))
+    KeyedRecord::new(versioned(0, &key), value.map(|value| versioned(with_tags.into(), &value)))
 }
 
 /// The ids so far: the latest value of each counts.
@@ -129,6 +143,9 @@ fn from_value(value: TransactionLogValue) -> Option<Transaction> {
     Some(Transaction {
         producer: (value.producer_id, value.producer_epoch),
         asked_by: None,
+        previous_id: value.previous_producer_id,
+        next_id: Some(value.next_producer_id).filter(|next_id| *next_id != NO_PRODUCER_ID),
+        version: TransactionVersion::at_level(value.client_transaction_version),
         timeout_ms: value.transaction_timeout_ms,
         state: TransactionState::from_number(value.transaction_status)?,
         partitions: topics.map(|topic| (topic.topic, topic.partition_ids.into_iter().collect())).collect(),

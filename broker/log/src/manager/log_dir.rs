@@ -36,6 +36,8 @@ pub(super) struct LogDir {
     /// The marker of an earlier stop, if the starts since then have ended before they could check it.
     pub(super) unchecked_shutdown: Option<CleanShutdown>,
     online: AtomicBool,
+    /// It gets a new log only if that is asked for, or if every directory is cordoned.
+    pub(super) is_cordoned: AtomicBool,
     pub(super) watch: Arc<DiskWatch>,
     pub(super) reserve: Option<Arc<Reserve>>,
     pub(super) log_start_offsets: KnownCheckpoint,
@@ -91,6 +93,7 @@ impl LogDir {
             unchecked_shutdown: read_clean_shutdown(file_system, &path.join(UNCHECKED_SHUTDOWN))?,
             high_watermarks: Mutex::default(),
             online: AtomicBool::new(true),
+            is_cordoned: AtomicBool::new(false),
             watch,
             reserve: Reserve::new(file_system, path.to_path_buf(), reserve_bytes)?.map(Arc::new),
             log_start_offsets: checkpoint(LOG_START_OFFSET_CHECKPOINT),

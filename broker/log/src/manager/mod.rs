@@ -18,6 +18,7 @@ mod upkeep;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, atomic::AtomicBool};
 
 use kedge_files::names::STRAYS_DIR;
@@ -87,6 +88,8 @@ pub struct LogDirInfo {
     pub meta_properties: Option<MetaProperties>,
     /// Whether it can be used.
     pub online: bool,
+    /// Whether it is to get no new replicas.
+    pub is_cordoned: bool,
     /// Whether the last stop was clean.
     pub clean_shutdown: bool,
     /// Number of partitions.
@@ -356,6 +359,7 @@ impl LogManager {
                 directory_id: dir.directory_id,
                 meta_properties: dir.meta_properties.clone(),
                 online: dir.is_online(),
+                is_cordoned: dir.is_cordoned.load(Ordering::Acquire),
                 clean_shutdown: dir.clean_shutdown.is_some(),
                 partitions_count: counts[index],
             })
@@ -365,6 +369,7 @@ impl LogManager {
             directory_id: Uuid::ZERO,
             meta_properties: None,
             online: false,
+            is_cordoned: false,
             clean_shutdown: false,
             partitions_count: 0,
         }));
@@ -391,6 +396,16 @@ impl LogManager {
     /// Ids of the log directories that can be used, in the order of `log.dirs`.
     pub fn online_directories(&self) -> Vec<Uuid> {
         self.dirs.iter().filter(|dir| dir.is_online()).map(|dir| dir.directory_id).collect()
+    }
+
+    /// Cordons the log directories whose path passes the test, and no others.
+    pub fn cordon(&self, is_cordoned: impl Fn(&Path) -> bool) {
+        self.dirs.iter().for_each(|dir| dir.is_cordoned.store(is_cordoned(&dir.path), Ordering::Release));
+    }
+
+    /// IDs of the cordoned log directories.
+    pub fn cordoned_directories(&self) -> Vec<Uuid> {
+        self.dirs.iter().filter(|dir| dir.is_cordoned.load(Ordering::Acquire)).map(|dir| dir.directory_id).collect()
     }
 
     /// Whether a log directory cannot be used: what is not found in the others may lie there.
@@ -523,12 +538,14 @@ impl LogManager {
         Ok(None)
     }
 
-    /// The directory of a new log: the one that is wanted, or that with the lowest of `counts` among those that are not full.
+    /// The directory of a new log: the one that is wanted, or that with the lowest of `counts` among those that are neither
+    /// cordoned nor full.
     fn place(&self, directory_id: Option<Uuid>, counts: &[usize]) -> Result<usize> {
         let is_wanted = |dir: &LogDir| dir.is_online() && directory_id.is_none_or(|wanted| wanted == dir.directory_id);
         let wanted = (0..self.dirs.len()).filter(|dir| is_wanted(&self.dirs[*dir]));
         let now = self.clock.monotonic_now();
-        let dir = wanted.min_by_key(|dir| (self.dirs[*dir].is_full(self.file_system(), now), counts[*dir]));
+        let drawbacks = |dir: &LogDir| (dir.is_cordoned.load(Ordering::Acquire), dir.is_full(self.file_system(), now));
+        let dir = wanted.min_by_key(|dir| (drawbacks(&self.dirs[*dir]), counts[*dir]));
         let named = || directory_id.map_or("(any)".to_owned(), |directory_id| directory_id.to_string());
         dir.ok_or_else(|| LogError::NoLogDir { directory: named() })
     }

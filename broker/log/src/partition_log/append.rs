@@ -113,8 +113,14 @@ impl PartitionLog {
                 is_duplicate: true,
             });
         }
-        if let Some(guard) = guard.filter(|_| !appender.producers.is_open(produced.header.producer_id)) {
-            appender.verifications.admit(&produced.header, guard)?;
+        match guard {
+            Some(Guard::EndsEarlierEpoch) => appender.producers.admit_as_next_epoch(&produced.header)?,
+            Some(guard)
+                if !appender.producers.is_open_in(produced.header.producer_id, produced.header.producer_epoch) =>
+            {
+                appender.verifications.admit(&produced.header, guard)?;
+            }
+            _ => {}
         }
         let writer = if origin == AppendOrigin::Client { Writer::Producer } else { Writer::Coordinator };
         self.check_space(writer, records.len())?;
@@ -130,7 +136,7 @@ impl PartitionLog {
         let header = BatchHeader::parse(&head).map_err(|_| self.active_segment().misplaced(base_offset, 0))?;
         self.write_set(&mut appender, config, &[&head, body], &[header], now_ms)?;
         self.note_leader_epoch(leader_epoch, base_offset);
-        appender.verifications.appended(&header);
+        appender.verifications.appended(&header, guard);
         let aborted = appender.producers.apply(&header, marker);
         self.add_aborted(aborted)?;
         self.publish(&appender, header.next_offset());
@@ -184,7 +190,7 @@ impl PartitionLog {
                     true => self.forget_leader_epochs(),
                     false => self.note_leader_epoch(header.partition_leader_epoch, header.base_offset),
                 }
-                appender.verifications.appended(header);
+                appender.verifications.appended(header, None);
                 let aborted = appender.producers.apply(header, transaction_marker(header, batch));
                 self.add_aborted(aborted)?;
             }

@@ -335,12 +335,14 @@ impl PartitionLog {
     }
 
     /// The [`Guard`] for a transactional batch that begins with `sequence`, to be passed to
-    /// [`PartitionLog::append_checked`].
-    pub fn guard(&self, producer_id: i64, producer_epoch: i16, sequence: i32) -> Guard {
+    /// [`PartitionLog::append_checked`]. With `starts_at_zero`, a producer that the log does not know must begin with sequence 0.
+    pub fn guard(&self, (producer_id, producer_epoch): (i64, i16), sequence: i32, starts_at_zero: bool) -> Guard {
         let mut appender = self.appender();
-        if appender.producers.is_open(producer_id) {
+        if appender.producers.is_open_in(producer_id, producer_epoch) {
             return Guard::Open;
         }
+        let is_unknown = !appender.producers.producers().contains_key(&producer_id);
+        let sequence = if starts_at_zero && is_unknown { sequence.min(0) } else { sequence };
         appender.verifications.begin(producer_id, producer_epoch, sequence, self.cache.clock().now_ms())
     }
 

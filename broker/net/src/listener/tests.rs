@@ -256,7 +256,7 @@ async fn a_producer_that_waits_for_the_followers_has_given_its_share_of_the_budg
 
     let records = Some(Records::Bytes(vec![0; BODY_BYTES].into()));
     let partition_data = vec![PartitionProduceData { index: 0, records }];
-    let topic_data = vec![TopicProduceData { name: "orders".to_owned(), partition_data }];
+    let topic_data = vec![TopicProduceData { name: "orders".to_owned(), partition_data, ..Default::default() }];
     let mut body = Encoder::new();
     ProduceRequest { acks: -1, topic_data, ..Default::default() }.encode(3, &mut body).unwrap();
     let mut producer = TcpStream::connect(listener.local_address).await.unwrap();

@@ -147,7 +147,7 @@ fn frame<R: Request>(correlation_id: i32, api_version: i16, request: &R) -> Vec<
 
 fn request(acks: i16, size_bytes: usize) -> ProduceRequest {
     let data = PartitionProduceData { index: 0, records: Some(Records::Bytes(vec![0; size_bytes].into())) };
-    let topic = TopicProduceData { name: "t".to_owned(), partition_data: vec![data] };
+    let topic = TopicProduceData { name: "t".to_owned(), partition_data: vec![data], ..Default::default() };
     ProduceRequest { acks, topic_data: vec![topic], ..Default::default() }
 }
 

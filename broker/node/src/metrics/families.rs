@@ -336,6 +336,10 @@ families! {
             "Number of offline log directories.", "kafka.log:type=LogManager,name=OfflineLogDirectoryCount";
         DIRECTORY_OFFLINE = Gauge "kafka_log_logmanager_logdirectoryoffline" ["logDirectory"]
             "1 if the log directory is offline.", "kafka.log:type=LogManager,name=LogDirectoryOffline,logDirectory=*";
+        CORDONED_DIRECTORIES = Gauge "kafka_log_logmanager_cordonedlogdirectorycount" []
+            "Number of cordoned log directories.", "kafka.log:type=LogManager,name=CordonedLogDirectoryCount";
+        DIRECTORY_CORDONED = Gauge "kafka_log_logmanager_logdirectorycordoned" ["logDirectory"]
+            "1 if the log directory is cordoned.", "kafka.log:type=LogManager,name=LogDirectoryCordoned,logDirectory=*";
         DIRECTORY_STALLED = Gauge "kedge_log_directory_stalled" ["logDirectory"]
             "1 if the log directory does not respond, and is not offline yet.", "";
         DIRECTORY_USABLE = Gauge "kedge_log_directory_usable_bytes" ["logDirectory"]

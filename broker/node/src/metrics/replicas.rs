@@ -92,8 +92,11 @@ pub fn collect_replica_gauges(
 
     let directories = replicas.logs().dirs();
     page.put(&OFFLINE_DIRECTORIES, &[], directories.iter().filter(|directory| !directory.online).count() as f64);
+    page.put(&CORDONED_DIRECTORIES, &[], directories.iter().filter(|directory| directory.is_cordoned).count() as f64);
     for directory in directories {
-        page.count(&DIRECTORY_OFFLINE, &[&directory.path.display().to_string()], u64::from(!directory.online));
+        let path = directory.path.display().to_string();
+        page.count(&DIRECTORY_OFFLINE, &[&path], u64::from(!directory.online));
+        page.count(&DIRECTORY_CORDONED, &[&path], u64::from(directory.is_cordoned));
     }
     for (path, watch) in replicas.logs().disk_watches() {
         page.count(

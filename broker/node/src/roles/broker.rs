@@ -22,6 +22,7 @@ use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, tra
 use kedge_log::LogManager;
 use kedge_metadata_state::{
     Authority, BrokerEpoch, Dialect, Image, MetadataVersion, TimestampMs,
+    image::cluster::STATIC_MIN_ISR_FEATURE,
     image::{BrokerRegistration, Endpoint},
     metadata_version::supported_features,
 };
@@ -334,18 +335,22 @@ pub(crate) fn registration(
             security_protocol: advertised.security_protocol as i16,
         }
     });
+    let mut features = supported_features();
+    features
+        .insert(STATIC_MIN_ISR_FEATURE.to_owned(), (0, i16::try_from(config.min_insync_replicas).unwrap_or(i16::MAX)));
     Registration {
         broker: BrokerRegistration {
             broker_id: config.node_id,
             broker_epoch: BrokerEpoch::UNKNOWN_VALUE,
             incarnation_id: common.incarnation_id,
             listeners: listeners.collect(),
-            features: supported_features(),
+            features,
             rack: config.broker_rack.clone(),
             fenced: true,
             in_controlled_shutdown: false,
             is_migrating_zk_broker: false,
             directories: logs.online_directories(),
+            cordoned_directories: None,
         },
         jmx_port: -1,
         previous_broker_epoch: logs.previous_broker_epoch(),

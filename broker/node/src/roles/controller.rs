@@ -144,6 +144,7 @@ pub(crate) async fn start(
         node_id: config.node_id,
         settings: Settings {
             bootstrap_metadata_version: bootstrap.metadata_version,
+            bootstrap_features: bootstrap.features,
             bootstrap_scram_users: bootstrap.scram_users,
             own_incarnation_id: config.process_roles.broker.then_some(common.incarnation_id),
             new_metadata_log_id: Some(MetadataLogId::new(common.clock.now_ms(), (common.environment.new_id)())),

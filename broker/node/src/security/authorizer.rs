@@ -51,7 +51,7 @@ impl RoleAuthorizer {
     /// Loads the initial ACLs from `image`, and marks the authorizer as ready.
     pub(crate) fn begin_with(&self, image: &Image) {
         if let Some(authorizer) = &self.0 {
-            authorizer.update(&image.security);
+            authorizer.update(image);
             authorizer.loaded();
         }
     }
@@ -66,7 +66,7 @@ impl RoleAuthorizer {
                 if let Some(image) = security.image() {
                     let is_authoritative = is_log_authoritative(image.features.zk_migration_state);
                     // Load the ACLs first, so that `allow.everyone.if.no.acl.found` never applies to ACLs that are merely not loaded yet.
-                    authorizer.update(&image.security);
+                    authorizer.update(&image);
                     authorizer.set_acls_elsewhere(
                         (may_migrate && !is_authoritative) || controller_security::is_rolled_back(&image),
                     );

@@ -161,6 +161,8 @@ impl ApiKey {
     pub const REMOVE_RAFT_VOTER: ApiKey = ApiKey(81);
     /// UpdateRaftVoter.
     pub const UPDATE_RAFT_VOTER: ApiKey = ApiKey(82);
+    /// UnregisterController.
+    pub const UNREGISTER_CONTROLLER: ApiKey = ApiKey(94);
 }
 
 /// Every API with its versions, by key.
@@ -169,7 +171,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::PRODUCE,
         name: "Produce",
         min_version: 0,
-        max_version: 11,
+        max_version: 13,
         first_flexible: 9,
         zk_broker: true,
         broker: true,
@@ -429,7 +431,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::END_TXN,
         name: "EndTxn",
         min_version: 0,
-        max_version: 4,
+        max_version: 5,
         first_flexible: 3,
         zk_broker: true,
         broker: true,
@@ -439,7 +441,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::WRITE_TXN_MARKERS,
         name: "WriteTxnMarkers",
         min_version: 0,
-        max_version: 1,
+        max_version: 2,
         first_flexible: 1,
         zk_broker: true,
         broker: true,
@@ -449,7 +451,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::TXN_OFFSET_COMMIT,
         name: "TxnOffsetCommit",
         min_version: 0,
-        max_version: 4,
+        max_version: 6,
         first_flexible: 3,
         zk_broker: true,
         broker: true,
@@ -799,7 +801,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::BROKER_HEARTBEAT,
         name: "BrokerHeartbeat",
         min_version: 0,
-        max_version: 1,
+        max_version: 2,
         first_flexible: 0,
         zk_broker: false,
         broker: false,
@@ -955,6 +957,16 @@ pub const API_INFO: &[ApiInfo] = &[
         broker: false,
         controller: true,
     },
+    ApiInfo {
+        key: ApiKey::UNREGISTER_CONTROLLER,
+        name: "UnregisterController",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: true,
+    },
 ];
 
 /// The schema of each API.
@@ -1038,4 +1050,5 @@ pub(crate) const API_SCHEMAS: &[&str] = &[
     include_str!("../../schemas/api_80_add_raft_voter.schema"),
     include_str!("../../schemas/api_81_remove_raft_voter.schema"),
     include_str!("../../schemas/api_82_update_raft_voter.schema"),
+    include_str!("../../schemas/api_94_unregister_controller.schema"),
 ];

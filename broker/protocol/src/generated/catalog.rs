@@ -189,6 +189,8 @@ pub const MESSAGES: &[MessageEntry] = &[
     MessageEntry::of::<messages::RemoveRaftVoterResponse>("messages", Some(81), false),
     MessageEntry::of::<messages::UpdateRaftVoterRequest>("messages", Some(82), true),
     MessageEntry::of::<messages::UpdateRaftVoterResponse>("messages", Some(82), false),
+    MessageEntry::of::<messages::UnregisterControllerRequest>("messages", Some(94), true),
+    MessageEntry::of::<messages::UnregisterControllerResponse>("messages", Some(94), false),
     MessageEntry::of::<metadata_records::RegisterBrokerRecord>("metadata_records", Some(0), false),
     MessageEntry::of::<metadata_records::UnregisterBrokerRecord>("metadata_records", Some(1), false),
     MessageEntry::of::<metadata_records::TopicRecord>("metadata_records", Some(2), false),
@@ -215,6 +217,7 @@ pub const MESSAGES: &[MessageEntry] = &[
     MessageEntry::of::<metadata_records::RemoveDelegationTokenRecord>("metadata_records", Some(26), false),
     MessageEntry::of::<metadata_records::RegisterControllerRecord>("metadata_records", Some(27), false),
     MessageEntry::of::<metadata_records::ClearElrRecord>("metadata_records", Some(28), false),
+    MessageEntry::of::<metadata_records::UnregisterControllerRecord>("metadata_records", Some(29), false),
     MessageEntry::of::<principal::DefaultPrincipalData>("principal", None, false),
     MessageEntry::of::<transaction_records::TransactionLogKey>("transaction_records", None, false),
     MessageEntry::of::<transaction_records::TransactionLogValue>("transaction_records", None, false),
@@ -367,7 +370,8 @@ pub const ARRAYS: &[ArrayEntry] = &[
         element_bytes: size_of::<messages::produce_request::TopicProduceData>(),
         least: &[
             least(0, 8, 76, 1 + size_of::<messages::produce_request::PartitionProduceData>()),
-            least(9, 11, 71, 1 + size_of::<messages::produce_request::PartitionProduceData>()),
+            least(9, 12, 71, 1 + size_of::<messages::produce_request::PartitionProduceData>()),
+            least(13, 13, 85, size_of::<messages::produce_request::PartitionProduceData>()),
         ],
     },
     ArrayEntry {
@@ -375,7 +379,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "TopicProduceData.PartitionData",
         lazy: false,
         element_bytes: size_of::<messages::produce_request::PartitionProduceData>(),
-        least: &[least(0, 8, 69, 0), least(9, 11, 67, 0)],
+        least: &[least(0, 8, 69, 0), least(9, 13, 67, 0)],
     },
     ArrayEntry {
         message: "ProduceResponse",
@@ -395,9 +399,16 @@ pub const ARRAYS: &[ArrayEntry] = &[
             ),
             least(
                 9,
-                11,
+                12,
                 43,
                 1 + size_of::<messages::produce_response::BatchIndexAndErrorMessage>()
+                    + size_of::<messages::produce_response::PartitionProduceResponse>(),
+            ),
+            least(
+                13,
+                13,
+                57,
+                size_of::<messages::produce_response::BatchIndexAndErrorMessage>()
                     + size_of::<messages::produce_response::PartitionProduceResponse>(),
             ),
         ],
@@ -407,7 +418,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "ProduceResponse.NodeEndpoints",
         lazy: false,
         element_bytes: size_of::<messages::produce_response::NodeEndpoint>(),
-        least: &[least(10, 11, 12, 1)],
+        least: &[least(10, 13, 12, 1)],
     },
     ArrayEntry {
         message: "ProduceResponse",
@@ -419,7 +430,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             least(2, 4, 22, 0),
             least(5, 7, 30, 0),
             least(8, 8, 42, size_of::<messages::produce_response::BatchIndexAndErrorMessage>()),
-            least(9, 11, 39, size_of::<messages::produce_response::BatchIndexAndErrorMessage>()),
+            least(9, 13, 39, size_of::<messages::produce_response::BatchIndexAndErrorMessage>()),
         ],
     },
     ArrayEntry {
@@ -427,7 +438,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "PartitionProduceResponse.RecordErrors",
         lazy: false,
         element_bytes: size_of::<messages::produce_response::BatchIndexAndErrorMessage>(),
-        least: &[least(8, 11, 6, 0)],
+        least: &[least(8, 13, 6, 0)],
     },
     ArrayEntry {
         message: "FetchRequest",
@@ -1168,6 +1179,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         least: &[
             least(0, 0, 30, 5 + size_of::<messages::write_txn_markers_request::WritableTxnMarkerTopic>()),
             least(1, 1, 25, 5 + size_of::<messages::write_txn_markers_request::WritableTxnMarkerTopic>()),
+            least(2, 2, 26, 5 + size_of::<messages::write_txn_markers_request::WritableTxnMarkerTopic>()),
         ],
     },
     ArrayEntry {
@@ -1175,7 +1187,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "WritableTxnMarker.Topics",
         lazy: false,
         element_bytes: size_of::<messages::write_txn_markers_request::WritableTxnMarkerTopic>(),
-        least: &[least(0, 0, 11, 5), least(1, 1, 8, 5)],
+        least: &[least(0, 0, 11, 5), least(1, 2, 8, 5)],
     },
     ArrayEntry {
         message: "WriteTxnMarkersResponse",
@@ -1192,7 +1204,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
             ),
             least(
                 1,
-                1,
+                2,
                 21,
                 1 + size_of::<messages::write_txn_markers_response::WritableTxnMarkerPartitionResult>()
                     + size_of::<messages::write_txn_markers_response::WritableTxnMarkerTopicResult>(),
@@ -1206,7 +1218,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         element_bytes: size_of::<messages::write_txn_markers_response::WritableTxnMarkerTopicResult>(),
         least: &[
             least(0, 0, 13, 1 + size_of::<messages::write_txn_markers_response::WritableTxnMarkerPartitionResult>()),
-            least(1, 1, 11, 1 + size_of::<messages::write_txn_markers_response::WritableTxnMarkerPartitionResult>()),
+            least(1, 2, 11, 1 + size_of::<messages::write_txn_markers_response::WritableTxnMarkerPartitionResult>()),
         ],
     },
     ArrayEntry {
@@ -1214,7 +1226,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "WritableTxnMarkerTopicResult.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::write_txn_markers_response::WritableTxnMarkerPartitionResult>(),
-        least: &[least(0, 0, 6, 0), least(1, 1, 7, 0)],
+        least: &[least(0, 0, 6, 0), least(1, 2, 7, 0)],
     },
     ArrayEntry {
         message: "TxnOffsetCommitRequest",
@@ -1224,7 +1236,8 @@ pub const ARRAYS: &[ArrayEntry] = &[
         least: &[
             least(0, 1, 21, 1 + size_of::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>()),
             least(2, 2, 25, 1 + size_of::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>()),
-            least(3, 4, 22, 1 + size_of::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>()),
+            least(3, 5, 22, 1 + size_of::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>()),
+            least(6, 6, 36, size_of::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>()),
         ],
     },
     ArrayEntry {
@@ -1232,7 +1245,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "TxnOffsetCommitRequestTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::txn_offset_commit_request::TxnOffsetCommitRequestPartition>(),
-        least: &[least(0, 1, 14, 0), least(2, 4, 18, 0)],
+        least: &[least(0, 1, 14, 0), least(2, 6, 18, 0)],
     },
     ArrayEntry {
         message: "TxnOffsetCommitResponse",
@@ -1241,7 +1254,8 @@ pub const ARRAYS: &[ArrayEntry] = &[
         element_bytes: size_of::<messages::txn_offset_commit_response::TxnOffsetCommitResponseTopic>(),
         least: &[
             least(0, 2, 13, 1 + size_of::<messages::txn_offset_commit_response::TxnOffsetCommitResponsePartition>()),
-            least(3, 4, 11, 1 + size_of::<messages::txn_offset_commit_response::TxnOffsetCommitResponsePartition>()),
+            least(3, 5, 11, 1 + size_of::<messages::txn_offset_commit_response::TxnOffsetCommitResponsePartition>()),
+            least(6, 6, 25, size_of::<messages::txn_offset_commit_response::TxnOffsetCommitResponsePartition>()),
         ],
     },
     ArrayEntry {
@@ -1249,7 +1263,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "TxnOffsetCommitResponseTopic.Partitions",
         lazy: false,
         element_bytes: size_of::<messages::txn_offset_commit_response::TxnOffsetCommitResponsePartition>(),
-        least: &[least(0, 2, 6, 0), least(3, 4, 7, 0)],
+        least: &[least(0, 2, 6, 0), least(3, 6, 7, 0)],
     },
     ArrayEntry {
         message: "DescribeAclsResponse",
@@ -2531,14 +2545,14 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "RegisterBrokerRecord.EndPoints",
         lazy: false,
         element_bytes: size_of::<metadata_records::register_broker_record::BrokerEndpoint>(),
-        least: &[least(0, 3, 9, 2)],
+        least: &[least(0, 4, 9, 2)],
     },
     ArrayEntry {
         message: "RegisterBrokerRecord",
         field: "RegisterBrokerRecord.Features",
         lazy: false,
         element_bytes: size_of::<metadata_records::register_broker_record::BrokerFeature>(),
-        least: &[least(0, 3, 7, 1)],
+        least: &[least(0, 4, 7, 1)],
     },
     ArrayEntry {
         message: "DelegationTokenRecord",

@@ -6,7 +6,7 @@ use crate::wire::{DecodeError, Decoder, EncodeError, Encoder, Message};
 /// Any record of `__cluster_metadata` (facts: Kafka's `MetadataRecordType`).
 #[derive(Clone, Debug, PartialEq)]
 pub enum MetadataRecord {
-    /// Type 0, versions 0–3.
+    /// Type 0, versions 0–4.
     RegisterBroker(RegisterBrokerRecord),
     /// Type 1, versions 0–0.
     UnregisterBroker(UnregisterBrokerRecord),
@@ -34,7 +34,7 @@ pub enum MetadataRecord {
     ClientQuota(ClientQuotaRecord),
     /// Type 15, versions 0–0.
     ProducerIds(ProducerIdsRecord),
-    /// Type 17, versions 0–2.
+    /// Type 17, versions 0–3.
     BrokerRegistrationChange(BrokerRegistrationChangeRecord),
     /// Type 18, versions 0–0.
     AccessControlEntry(AccessControlEntryRecord),
@@ -58,6 +58,8 @@ pub enum MetadataRecord {
     RegisterController(RegisterControllerRecord),
     /// Type 28, versions 0–0.
     ClearElr(ClearElrRecord),
+    /// Type 29, versions 0–0.
+    UnregisterController(UnregisterControllerRecord),
 }
 
 impl MetadataRecord {
@@ -90,6 +92,7 @@ impl MetadataRecord {
             MetadataRecord::RemoveDelegationToken(_) => 26,
             MetadataRecord::RegisterController(_) => 27,
             MetadataRecord::ClearElr(_) => 28,
+            MetadataRecord::UnregisterController(_) => 29,
         }
     }
 
@@ -122,13 +125,14 @@ impl MetadataRecord {
             MetadataRecord::RemoveDelegationToken(_) => RemoveDelegationTokenRecord::NAME,
             MetadataRecord::RegisterController(_) => RegisterControllerRecord::NAME,
             MetadataRecord::ClearElr(_) => ClearElrRecord::NAME,
+            MetadataRecord::UnregisterController(_) => UnregisterControllerRecord::NAME,
         }
     }
 
     /// The first and last version that this type has.
     pub fn versions(&self) -> (i16, i16) {
         match self {
-            MetadataRecord::RegisterBroker(_) => (0, 3),
+            MetadataRecord::RegisterBroker(_) => (0, 4),
             MetadataRecord::UnregisterBroker(_) => (0, 0),
             MetadataRecord::Topic(_) => (0, 0),
             MetadataRecord::Partition(_) => (0, 2),
@@ -142,7 +146,7 @@ impl MetadataRecord {
             MetadataRecord::FeatureLevel(_) => (0, 0),
             MetadataRecord::ClientQuota(_) => (0, 0),
             MetadataRecord::ProducerIds(_) => (0, 0),
-            MetadataRecord::BrokerRegistrationChange(_) => (0, 2),
+            MetadataRecord::BrokerRegistrationChange(_) => (0, 3),
             MetadataRecord::AccessControlEntry(_) => (0, 0),
             MetadataRecord::RemoveAccessControlEntry(_) => (0, 0),
             MetadataRecord::NoOp(_) => (0, 0),
@@ -154,6 +158,7 @@ impl MetadataRecord {
             MetadataRecord::RemoveDelegationToken(_) => (0, 0),
             MetadataRecord::RegisterController(_) => (0, 0),
             MetadataRecord::ClearElr(_) => (0, 0),
+            MetadataRecord::UnregisterController(_) => (0, 0),
         }
     }
 
@@ -186,6 +191,7 @@ impl MetadataRecord {
             MetadataRecord::RemoveDelegationToken(record) => record.encode(record_version, out),
             MetadataRecord::RegisterController(record) => record.encode(record_version, out),
             MetadataRecord::ClearElr(record) => record.encode(record_version, out),
+            MetadataRecord::UnregisterController(record) => record.encode(record_version, out),
         }
     }
 
@@ -221,6 +227,7 @@ impl MetadataRecord {
             26 => RemoveDelegationTokenRecord::decode(record_version, input).map(MetadataRecord::RemoveDelegationToken),
             27 => RegisterControllerRecord::decode(record_version, input).map(MetadataRecord::RegisterController),
             28 => ClearElrRecord::decode(record_version, input).map(MetadataRecord::ClearElr),
+            29 => UnregisterControllerRecord::decode(record_version, input).map(MetadataRecord::UnregisterController),
             unknown => Err(DecodeError::Unknown { what: "metadata record type", value: i64::from(unknown) }),
         }
     }
@@ -354,5 +361,10 @@ impl From<RegisterControllerRecord> for MetadataRecord {
 impl From<ClearElrRecord> for MetadataRecord {
     fn from(record: ClearElrRecord) -> Self {
         MetadataRecord::ClearElr(record)
+    }
+}
+impl From<UnregisterControllerRecord> for MetadataRecord {
+    fn from(record: UnregisterControllerRecord) -> Self {
+        MetadataRecord::UnregisterController(record)
     }
 }

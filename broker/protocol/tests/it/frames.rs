@@ -181,6 +181,7 @@ fn produce(records: Bytes) -> ProduceRequest {
                 index: 3,
                 records: Some(Records::Bytes(records)),
             }],
+            ..Default::default()
         }],
     }
 }

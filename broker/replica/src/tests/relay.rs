@@ -22,7 +22,8 @@ pub(super) async fn take(manager: &ReplicaManager, request: ProduceRequest) -> P
         Ok(appended) => PartitionProduceResponse { base_offset: appended.base_offset, ..Default::default() },
         Err(failure) => PartitionProduceResponse { error_code: failure.code.0, ..Default::default() },
     };
-    let responses = vec![TopicProduceResponse { name: topic.name, partition_responses: vec![partition] }];
+    let responses =
+        vec![TopicProduceResponse { name: topic.name, partition_responses: vec![partition], ..Default::default() }];
     ProduceResponse { responses, ..Default::default() }
 }
 

@@ -398,6 +398,8 @@ async fn a_bad_sector_that_a_reader_meets_is_repaired_and_its_directory_stays_on
     assert_eq!(consume(&pair, 0, 0), Err(ErrorCode::KAFKA_STORAGE_ERROR));
     until(|| consume(&pair, 0, 0) == Ok(RECORDS as usize)).await;
     assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS));
+    // Readers get the new segment before the old file is renamed, and until then the name means the old file.
+    until(|| pair.brokers[0].manager.gauges().damaged_partitions == 0).await;
 
     faults.set(&segments(&log(&pair, 0))[0], 0..u64::MAX);
     let partition = pair.brokers[0].manager.find(id(0)).unwrap();

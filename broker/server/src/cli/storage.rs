@@ -1,5 +1,6 @@
-//! `kedge storage`: the texts and exit codes of Kafka 3.9's `kafka-storage.sh`.
+//! `kedge storage`: the texts and exit codes of Kafka's `kafka-storage.sh`.
 
+mod levels;
 mod quorum;
 mod scram;
 
@@ -22,9 +23,6 @@ use kedge_tools::ToolError;
 
 use self::quorum::QuorumArgs;
 use super::{host_name::canonical_host_name, load_config};
-
-/// Key whose value is the release to format for when the command line names none, as in Kafka.
-const INTER_BROKER_PROTOCOL: &str = "inter.broker.protocol.version";
 
 /// Arguments of `kedge storage`.
 #[derive(Debug, Subcommand)]
@@ -49,41 +47,19 @@ pub struct FormatArgs {
     /// Skips directories that are already formatted, instead of failing.
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// The Kafka release whose metadata.version the cluster starts with, from 3.7-IV2 to 3.9 [default: 3.9].
+    /// The Kafka release whose feature levels the cluster starts with, from 3.7-IV2 to 4.4 [default: 4.4, or 3.9 for the
+    /// controllers of a migration].
     #[arg(short, long)]
     release_version: Option<String>,
     /// Adds a SCRAM credential that is valid from the first start, such as
     /// SCRAM-SHA-256=[name=admin,password=PASSWORD]. Can be repeated.
     #[arg(short = 'S', long, value_name = "CREDENTIAL")]
     add_scram: Vec<String>,
-    /// Sets a feature level. Only kraft.version can be above 0. Use --release-version to set metadata.version.
-    #[arg(short, long, value_name = "FEATURE=LEVEL", hide = true)]
+    /// Gives a feature another level than the release's, such as transaction.version=0. Can be repeated.
+    #[arg(short, long, value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
     #[command(flatten)]
     quorum: QuorumArgs,
-}
-
-/// Checks Apache Kafka's `--feature` flags, and returns the `kraft.version` among them.
-fn kraft_version(features: &[String]) -> Result<Option<i16>, ToolError> {
-    let mut kraft_version = None;
-    for feature in features {
-        let reason = match feature.split_once('=').map(|(name, level)| (name.trim(), level.trim().parse::<i16>())) {
-            Some(("metadata.version", _)) => {
-                "Use --release-version instead of --feature metadata.version=X to avoid ambiguity."
-            }
-            Some(("kraft.version", Ok(level @ (0 | 1)))) => {
-                kraft_version = Some(level);
-                continue;
-            }
-            Some(("kraft.version", Ok(_))) => "Kedge supports levels 0 and 1 of this feature",
-            Some((_, Ok(0))) => continue,
-            Some(("group.version", Ok(1))) => "set it with `kedge features upgrade` after the cluster has started",
-            Some((_, Ok(_))) => "Kedge supports only level 0 of this feature",
-            _ => "expected NAME=LEVEL",
-        };
-        return Err(ToolError(format!("--feature {feature}: {reason}")));
-    }
-    Ok(kraft_version)
 }
 
 /// Arguments of `kedge storage info`.
@@ -98,18 +74,18 @@ pub(super) fn run(command: &StorageCommand, out: &mut impl Write) -> Result<(), 
     match command {
         StorageCommand::RandomUuid => Ok(writeln!(out, "{}", random_uuid())?),
         StorageCommand::Format(args) => {
-            let kraft_version = kraft_version(&args.feature)?;
             let (mut config, _) = load_config(Some(&args.config), &[])?;
             if args.quorum.standalone {
                 config.advertise_host(canonical_host_name);
             }
-            let metadata_version = metadata_version(args.release_version.as_deref(), &config)?;
+            let (bootstrap, kraft_version) = levels::choose(&config, args.release_version.as_deref(), &args.feature)?;
+            let metadata_version = bootstrap.metadata_version;
             let options = FormatOptions {
                 cluster_id: &args.cluster_id,
                 ignore_formatted: args.ignore_formatted,
                 bootstrap: Bootstrap {
-                    metadata_version,
                     scram_users: args.add_scram.iter().map(|user| scram::user(user)).collect::<Result<_, _>>()?,
+                    ..bootstrap
                 },
                 initial_voters: args.quorum.initial_voters(&config, metadata_version, kraft_version, random_uuid())?,
             };
@@ -131,21 +107,7 @@ pub(crate) struct FormatOptions<'a> {
     initial_voters: Option<VoterSet>,
 }
 
-/// The level of a release named on the command line, else of `inter.broker.protocol.version` as in Kafka, else the newest.
-fn metadata_version(release: Option<&str>, config: &KafkaConfig) -> Result<MetadataVersion, ToolError> {
-    let Some(release) = release.or_else(|| config.static_configs.get(INTER_BROKER_PROTOCOL).map(String::as_str)) else {
-        return Ok(MetadataVersion::LATEST);
-    };
-    MetadataVersion::from_release(release).ok_or_else(|| {
-        ToolError(format!(
-            "Unknown release version {release:?}. Kedge supports {} to {}: use --release-version 3.7, 3.8 or 3.9.",
-            MetadataVersion::MIN,
-            MetadataVersion::LATEST
-        ))
-    })
-}
-
-/// Writes `meta.properties` and `bootstrap.checkpoint` into every directory that has none.
+/// Writes `meta.properties` into every directory that has none, and on a controller `bootstrap.checkpoint` too.
 pub(crate) fn format(
     config: &KafkaConfig,
     options: &FormatOptions<'_>,
@@ -192,12 +154,14 @@ pub(crate) fn format(
         let initial_voters = initial_voters.as_ref().filter(|_| *dir == config.metadata_log_dir);
         // The words of the release that is formatted for: 3.9 says which directory is which.
         let kind = match *dir == config.metadata_log_dir {
-            _ if metadata_version < MetadataVersion::LATEST => "",
+            _ if metadata_version < MetadataVersion::KAFKA_3_9 => "",
             true if initial_voters.is_some() => "dynamic metadata voter directory ",
             true => "metadata directory ",
             false => "data directory ",
         };
         writeln!(out, "Formatting {kind}{} with metadata.version {metadata_version}.", dir.display())?;
+        // A broker does not use the file, and Apache Kafka does not start if it has a level that is unknown to that version.
+        let bootstrap = config.process_roles.controller.then_some(bootstrap);
         format_dir(dir, cluster_id, config.node_id, bootstrap, initial_voters, now_ms)
             .map_err(|error| ToolError(format!("Error while formatting {}: {error}", dir.display())))?;
     }
@@ -227,7 +191,7 @@ fn format_dir(
     dir: &Path,
     cluster_id: &str,
     node_id: i32,
-    bootstrap: &Bootstrap,
+    bootstrap: Option<&Bootstrap>,
     initial_voters: Option<&VoterSet>,
     now_ms: i64,
 ) -> Result<(), ToolError> {
@@ -236,8 +200,10 @@ fn format_dir(
         kedge_raft::initial_voters::write(dir, voters, now_ms)?;
     }
     let listed_id = initial_voters.and_then(|voters| voters.get(node_id)).map(|own| own.directory_id);
-    let checkpoint = bootstrap.encode(now_ms);
-    write_atomically(&OsFileSystem, &dir.join(BOOTSTRAP_CHECKPOINT), &checkpoint).map_err(ToolError::new)?;
+    if let Some(bootstrap) = bootstrap {
+        write_atomically(&OsFileSystem, &dir.join(BOOTSTRAP_CHECKPOINT), &bootstrap.encode(now_ms))
+            .map_err(ToolError::new)?;
+    }
     // Last, since it is what makes the directory count as formatted.
     let properties = MetaProperties {
         format_version: 1,
@@ -350,8 +316,8 @@ mod tests {
             outcome(root, |out| info(&config, out)),
             ("Found problems:\n  ROOT/d1 does not exist\n  ROOT/d2 does not exist\n\n".to_owned(), Err(String::new()))
         );
-        let formatting = "Formatting metadata directory ROOT/d1 with metadata.version 3.9-IV0.\n\
-                          Formatting data directory ROOT/d2 with metadata.version 3.9-IV0.\n";
+        let formatting = "Formatting metadata directory ROOT/d1 with metadata.version 4.4-IV2.\n\
+                          Formatting data directory ROOT/d2 with metadata.version 4.4-IV2.\n";
         assert_eq!(format_as(CLUSTER_ID, &config, false), (formatting.to_owned(), Ok(())));
         let again = "Log directory ROOT/d1 is already formatted. Use --ignore-formatted to ignore this directory and \
                      format the others.";
@@ -374,23 +340,40 @@ mod tests {
 
     #[test]
     fn what_this_version_does_not_have_is_refused_by_name() {
-        let level = |features: &[&str]| kraft_version(&features.iter().map(ToString::to_string).collect::<Vec<_>>());
-        assert_eq!(level(&["kraft.version=0", "group.version=0"]).unwrap(), Some(0));
-        for feature in ["kraft.version=2", "group.version=1", "metadata.version=21", "nonsense"] {
+        let config = node(Path::new("/unused"), 1);
+        let level =
+            |flags: &[&str]| levels::choose(&config, None, &Vec::from_iter(flags.iter().map(ToString::to_string)));
+        let (bootstrap, kraft_version) = level(&["kraft.version=0", "group.version=0", "share.version=0"]).unwrap();
+        let features = format!("{:?}", bootstrap.features);
+        assert_eq!(
+            (&*features, kraft_version),
+            (r#"{"eligible.leader.replicas.version": 1, "transaction.version": 2}"#, Some(0))
+        );
+        for feature in ["kraft.version=2", "share.version=1", "metadata.version=21", "nonsense"] {
             let text = level(&[feature]).expect_err(feature).to_string();
             assert!(text.starts_with(&format!("--feature {feature}: ")), "{text}");
         }
     }
 
     #[test]
+    fn the_controllers_of_a_migration_get_the_levels_of_kafka_3() {
+        let config = KafkaConfig { zookeeper_metadata_migration_enable: true, ..node(Path::new("/unused"), 1) };
+        assert_eq!(levels::choose(&config, None, &[]).unwrap().0, Bootstrap::at(MetadataVersion::KAFKA_3_9));
+        levels::choose(&config, Some("4.0"), &[]).unwrap_err();
+        levels::choose(&config, None, &["transaction.version=2".to_owned()]).unwrap_err();
+    }
+
+    #[test]
     fn a_release_of_the_tutorial_is_formatted_in_its_words() {
         let root = tempfile::tempdir().unwrap();
         let (root, mut config) = (root.path(), node(root.path(), 1));
-        config.static_configs.insert(INTER_BROKER_PROTOCOL.to_owned(), "3.8".to_owned());
-        let version = |release| metadata_version(release, &config).map_err(|error| error.to_string());
+        config.static_configs.insert("inter.broker.protocol.version".to_owned(), "3.8".to_owned());
+        let version = |release| {
+            levels::choose(&config, release, &[]).map(|(it, _)| it.metadata_version).map_err(|error| error.to_string())
+        };
         assert_eq!(version(None).unwrap().name(), "3.8-IV0", "as Kafka takes it from the file");
         let metadata_version = version(Some("3.7-IV4")).unwrap();
-        let bootstrap = Bootstrap { metadata_version, ..Default::default() };
+        let bootstrap = Bootstrap::at(metadata_version);
         let options =
             FormatOptions { cluster_id: CLUSTER_ID, ignore_formatted: false, bootstrap, initial_voters: None };
         let formatting =
@@ -399,7 +382,7 @@ mod tests {
         assert_eq!(Bootstrap::read(&config.metadata_log_dir).unwrap().metadata_version, metadata_version);
         assert_eq!(
             version(Some("3.6")).unwrap_err(),
-            "Unknown release version \"3.6\". Kedge supports 3.7-IV2 to 3.9-IV0: use --release-version 3.7, 3.8 or 3.9."
+            "Unknown release version \"3.6\". Kedge supports 3.7-IV2 to 4.4-IV2."
         );
     }
 }

@@ -43,7 +43,7 @@ impl Layout {
     pub(crate) const THREE_VOTERS: Layout = Layout {
         voters: &VOTERS,
         apache_brokers: &[],
-        metadata_version: MetadataVersion::LATEST,
+        metadata_version: MetadataVersion::KAFKA_3_9,
         broker_without_source_file: None,
     };
     /// Much faster to simulate, for scripts in which no controller fails.
@@ -157,7 +157,7 @@ impl Cluster {
     /// Writes what `kedge storage format --release-version` would. A controller writes the rest when it first starts.
     pub(super) fn format_controller(&self, node_id: BrokerId) {
         let directory = self.site.directory.path().join(node_id.to_string());
-        let bootstrap = Bootstrap { metadata_version: self.layout.metadata_version, ..Bootstrap::default() };
+        let bootstrap = Bootstrap::at(self.layout.metadata_version);
         fs::create_dir_all(&directory).expect("a directory");
         fs::write(directory.join(BOOTSTRAP_CHECKPOINT), bootstrap.encode(BEGINNING_MS)).expect("a file");
     }

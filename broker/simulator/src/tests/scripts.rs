@@ -115,9 +115,9 @@ fn the_successor_reads_before_the_pause_and_again_what_was_padded() {
 /// At every level that a quorum may be formatted with, the controllers are seen to be ready (KAFKA-15704).
 #[test]
 fn a_migration_starts_at_every_metadata_version() {
-    let levels = MetadataVersion::MIN.feature_level()..=MetadataVersion::LATEST.feature_level();
+    let levels = MetadataVersion::MIN.feature_level()..=MetadataVersion::KAFKA_3_9.feature_level();
     assert!((17..=20).all(|level| levels.contains(&level)));
-    for level in 17..=MetadataVersion::LATEST.feature_level() {
+    for level in 17..=MetadataVersion::KAFKA_3_9.feature_level() {
         let metadata_version = MetadataVersion::from_level(level).unwrap();
         let mut script = Script::prepared(Layout { metadata_version, ..Layout::ONE_VOTER });
         script.carry_out(start());

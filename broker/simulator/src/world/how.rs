@@ -21,6 +21,10 @@ pub(crate) struct How {
     pub(crate) has_moves: bool,
     /// The clients are transactional producers.
     pub(crate) has_transactions: bool,
+    /// The cluster has the feature levels of Kafka 4, and every other transactional producer uses `transaction.version` 2.
+    pub(crate) has_kafka_4: bool,
+    /// The network delivers a copy of an EndTxn request during the next transaction, also for producers before version 2.
+    pub(crate) has_late_requests: bool,
     /// Producers have several requests in flight.
     pub(crate) has_pipelining: bool,
     /// A broker loses power.
@@ -47,8 +51,10 @@ pub(crate) struct How {
 
 impl How {
     /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 12] {
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 14] {
         [
+            ("KEDGE_SIMULATOR_KAFKA_4", &mut self.has_kafka_4),
+            ("KEDGE_SIMULATOR_LATE_REQUESTS", &mut self.has_late_requests),
             ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
             ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
             ("KEDGE_SIMULATOR_PIPELINING", &mut self.has_pipelining),

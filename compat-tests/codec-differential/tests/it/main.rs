@@ -234,7 +234,12 @@ fn one_value(
 }
 
 /// How many of an API's newest versions are of Kafka 4. The real-process tests have librdkafka and Apache Kafka speak them.
-const KAFKA_4_VERSIONS: [(&str, i16); 17] = [
+const KAFKA_4_VERSIONS: [(&str, i16); 22] = [
+    ("Produce", 2),
+    ("EndTxn", 1),
+    ("WriteTxnMarkers", 1),
+    ("TxnOffsetCommit", 2),
+    ("BrokerHeartbeat", 1),
     ("Fetch", 1),
     ("ListOffsets", 2),
     ("Metadata", 1),

@@ -95,7 +95,7 @@ pub fn controlled_shutdown(
             ..registration_change(registration)
         }));
     }
-    let brokers = BrokerChange { leaving: Some(broker_id), arriving: None };
+    let brokers = BrokerChange { leaving: Some(broker_id), ..BrokerChange::default() };
     let mut reply = ShutdownReply::default();
     for (at, topic, partition) in image.topics.partitions() {
         let leads = partition.acting_leader() == broker_id;

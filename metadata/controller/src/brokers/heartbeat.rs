@@ -12,7 +12,7 @@
 
 use kedge_metadata_state::{
     BrokerId, Image, Uuid,
-    image::{BrokerRegistration, ZkMigrationState},
+    image::{BrokerRegistration, ZkMigrationState, cluster::sorted_directories},
     records::BrokerRegistrationChangeRecord,
     undo,
 };
@@ -26,7 +26,7 @@ use crate::{
     liveness::Liveness,
 };
 
-/// BrokerHeartbeat (key 63, versions 0–1).
+/// BrokerHeartbeat (key 63, versions 0–2).
 #[derive(Clone, Debug, PartialEq)]
 pub struct HeartbeatRequest {
     /// Who is alive.
@@ -41,6 +41,8 @@ pub struct HeartbeatRequest {
     pub want_shut_down: bool,
     /// Ids of log directories that have failed.
     pub offline_directories: Vec<Uuid>,
+    /// IDs of the log directories that get no new replicas. None if the broker does not say.
+    pub cordoned_directories: Option<Vec<Uuid>>,
 }
 
 /// What the broker is told.
@@ -89,6 +91,7 @@ pub fn heartbeat(
         let image = after(image, &units);
         units.extend(directories_offline(&image, context.settings, request));
     }
+    units.extend(directories_cordoned(image, registration, request));
     if next == BrokerState::ControlledShutdown {
         let end_offset = context.next_offset + offsets_taken(&units) - 1;
         liveness.begin_controlled_shutdown(request.broker_id, end_offset);
@@ -234,4 +237,18 @@ fn directories_offline(image: &Image, settings: &Settings, request: &HeartbeatRe
         units.push(registration_change_unit(change));
     }
     units
+}
+
+/// Records the cordoned directories, if they have changed.
+fn directories_cordoned(
+    image: &Image,
+    registration: &BrokerRegistration,
+    request: &HeartbeatRequest,
+) -> Option<DecisionUnit> {
+    let cordoned = sorted_directories(request.cordoned_directories.as_deref()?);
+    let is_news = registration.cordoned_directories.as_ref() != Some(&cordoned);
+    let change =
+        BrokerRegistrationChangeRecord { cordoned_log_dirs: Some(cordoned), ..registration_change(registration) };
+    let is_supported = image.features.metadata_version_or_default().is_cordoning_supported();
+    (is_news && is_supported).then(|| registration_change_unit(change))
 }

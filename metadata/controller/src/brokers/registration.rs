@@ -11,7 +11,11 @@ use kedge_metadata_state::{
 
 use super::{registration_unit, unregister};
 use crate::{
-    ApiError, ApiResult, Context, Decision, Settings, decision::offsets_taken, election::leave_isrs, liveness::Liveness,
+    ApiError, ApiResult, Context, Decision, Settings,
+    decision::offsets_taken,
+    election::{leave_after_crash, leave_isrs},
+    elr,
+    liveness::Liveness,
 };
 
 /// What brokers that list no metadata.version range are taken for.
@@ -46,7 +50,8 @@ pub struct RegisterBrokerRequest {
 
 /// Registers a broker and answers its broker epoch.
 ///
-/// A new incarnation first leaves every ISR, since its log may have lost its end, and starts fenced. The same
+/// A new incarnation first leaves every ISR, since its log may have lost its end, and starts fenced. It stays an
+/// eligible leader replica only if it proves a clean shutdown with its previous broker epoch. The same
 /// incarnation amends its registration: broker epoch, fenced and shutdown state stay as they are.
 pub fn register_broker(
     context: &mut Context<'_>,
@@ -78,6 +83,7 @@ pub fn register_broker(
         in_controlled_shutdown: false,
         is_migrating_zk_broker: request.is_migrating_zk_broker,
         directories: request.directories.clone(),
+        cordoned_directories: None,
     };
     let other_incarnation_lives = (has_session || awaits_fencing) && !is_amendment;
     if let Err(error) = validate(image, context.settings, request, other_incarnation_lives)
@@ -91,9 +97,14 @@ pub fn register_broker(
             registration.broker_epoch = existing.broker_epoch;
             registration.fenced = existing.fenced;
             registration.in_controlled_shutdown = existing.in_controlled_shutdown;
+            registration.cordoned_directories.clone_from(&existing.cordoned_directories);
         }
-        _ => units = leave_isrs(image, context.settings, request.broker_id),
+        Some(existing) if existing.broker_epoch == request.previous_broker_epoch => {
+            units = leave_isrs(image, context.settings, request.broker_id);
+        }
+        _ => units = leave_after_crash(image, context.settings, request.broker_id),
     }
+    units.extend(elr::raised_minimum(image, &registration));
     let broker_epoch = registration.broker_epoch;
     let register_record_offset = context.next_offset + offsets_taken(&units);
     units.push(registration_unit(&registration));
@@ -133,7 +144,7 @@ fn validate(
 }
 
 fn validate_directories(image: &Image, request: &RegisterBrokerRequest) -> ApiResult<()> {
-    if !image.features.metadata_version_or_latest().is_directory_assignment_supported() {
+    if !image.features.metadata_version_or_default().is_directory_assignment_supported() {
         return Ok(());
     }
     let refuse = |why: String| Err(ApiError::new(ErrorCode::INVALID_REGISTRATION, why));
@@ -176,7 +187,7 @@ fn validate_features(image: &Image, settings: &Settings, broker: &BrokerRegistra
         }
     }
     for (name, range) in broker.features.iter().filter(|(name, _)| *name != METADATA_VERSION_FEATURE) {
-        check(name, image.features.finalized_levels.get(name).copied().unwrap_or(0), *range)?;
+        check(name, image.features.level(name), *range)?;
     }
     for (name, finalized) in &image.features.finalized_levels {
         if !broker.features.contains_key(name) {

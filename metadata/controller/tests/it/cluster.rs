@@ -12,7 +12,11 @@ use kedge_controller::{
 use kedge_metadata_state::{
     BrokerId, Delta, Dialect, Image, MetadataVersion, MonotonicTime, PartitionId, Record, TopicId, TopicIdPartition,
     Uuid,
-    image::{BrokerRegistration, ConfigResource, ConfigResourceType, Endpoint, PartitionImage},
+    image::{
+        BrokerRegistration, ConfigResource, ConfigResourceType, Endpoint, PartitionImage,
+        cluster::STATIC_MIN_ISR_FEATURE,
+    },
+    metadata_version::{ELR_VERSION_FEATURE, supported_features},
     records::MetadataRecord,
     sidecar::{MigrationFacts, MigrationPhase},
 };
@@ -31,10 +35,10 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// An empty cluster in KRaft mode, at the latest metadata.version.
+    /// An empty cluster in KRaft mode, at the levels of Kafka 3.9.
     pub(crate) fn kraft() -> Cluster {
         let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
-        image.features.metadata_version = Some(MetadataVersion::LATEST);
+        image.features.metadata_version = Some(MetadataVersion::KAFKA_3_9);
         Cluster::of(image)
     }
 
@@ -58,6 +62,35 @@ impl Cluster {
             cluster.start_broker(broker_id);
         }
         cluster
+    }
+
+    /// A cluster at the latest level with eligible leader replicas, and with Kedge brokers that have this minimum in their files.
+    pub(crate) fn with_elr(brokers: impl IntoIterator<Item = BrokerId>, min_isr: i16) -> Cluster {
+        let mut cluster = Cluster::kraft();
+        cluster.image.features.metadata_version = Some(MetadataVersion::LATEST);
+        cluster.image.features.finalized_levels.insert(ELR_VERSION_FEATURE.to_owned(), 1);
+        brokers.into_iter().for_each(|broker_id| cluster.start_kedge(broker_id, min_isr));
+        cluster
+    }
+
+    /// Registers and unfences a new Kedge broker with this minimum in its file.
+    pub(crate) fn start_kedge(&mut self, broker_id: BrokerId, min_isr: i16) {
+        let mut features = supported_features();
+        features.insert(STATIC_MIN_ISR_FEATURE.to_owned(), (0, min_isr));
+        self.register(&RegisterBrokerRequest { features, ..self.register_request(broker_id, 0) }).response.unwrap();
+        self.heartbeat(broker_id).response.unwrap();
+    }
+
+    /// Registers and unfences the next process of a fenced broker.
+    pub(crate) fn restart_kedge(&mut self, broker_id: BrokerId, is_clean: bool) {
+        let former = self.image.cluster.brokers[&broker_id].clone();
+        let request = RegisterBrokerRequest {
+            features: former.features.clone(),
+            previous_broker_epoch: if is_clean { former.broker_epoch } else { -1 },
+            ..self.register_request(broker_id, former.incarnation_id.as_bytes()[1] + 1)
+        };
+        self.register(&request).response.unwrap();
+        self.heartbeat(broker_id).response.unwrap();
     }
 
     /// A ZooKeeper cluster with these brokers alive.
@@ -175,6 +208,7 @@ impl Cluster {
             want_fence: false,
             want_shut_down: false,
             offline_directories: Vec::new(),
+            cordoned_directories: None,
         }
     }
 

@@ -1,5 +1,6 @@
 //! Who leads after an elected replica may have lost records, and how long the partition waits.
 
+mod elr_model;
 mod model;
 
 use kedge_controller::{

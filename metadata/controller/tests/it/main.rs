@@ -7,6 +7,7 @@ mod configs;
 mod elections;
 mod ended;
 mod isr;
+mod kafka_4_levels;
 mod leadership_transfer;
 mod log_comparison;
 mod other;

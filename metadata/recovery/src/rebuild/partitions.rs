@@ -190,12 +190,15 @@ impl Election<'_> {
             leader_epoch: last_epoch.saturating_add(LEADER_EPOCHS_SKIPPED),
             partition_epoch: before.partition_epoch.saturating_add(PARTITION_EPOCHS_SKIPPED),
             previous_isr: PreviousIsr::default(),
+            // Lost records may have brought the ISR back to its minimum.
+            elr: Vec::new(),
+            last_known_elr: Vec::new(),
             ..before.clone()
         };
         if has_newer_logs {
             self.add_newer_replicas(&mut after);
         }
-        let last_leader = Some(before.leader).filter(|leader| *leader >= 0).or(before.isr.first().copied());
+        let last_leader = before.last_leader().or(before.elr.first().copied());
         let Some(elected) = self.most_complete(&after.replicas, last_leader, has_newer_logs) else {
             after.isr = last_leader.into_iter().collect();
             return (after, Outcome::Offline);
@@ -233,7 +236,7 @@ impl Election<'_> {
     /// Whether every member of the ISR is lost or has no log at all. Waiting for them would not help: they would come back with empty
     /// disks, and make the other replicas truncate.
     fn is_isr_lost(&self) -> bool {
-        self.partition.isr.iter().all(|id| self.brokers.get(id).is_none_or(|broker| broker.replicas.is_empty()))
+        self.partition.electable().iter().all(|id| self.brokers.get(id).is_none_or(|broker| broker.replicas.is_empty()))
     }
 
     /// The replica that becomes the only member of the ISR. None if the partition has to wait for a log that was not found.
@@ -247,7 +250,7 @@ impl Election<'_> {
         last_leader: Option<BrokerId>,
         has_newer_logs: bool,
     ) -> Option<BrokerId> {
-        let PartitionImage { leader, isr, .. } = self.partition;
+        let (leader, isr) = (&self.partition.leader, self.partition.electable());
         if self.logs.is_empty() {
             // It was created just before the quorum was lost, or deleted after an old backup.
             return last_leader.filter(|_| replicas.iter().all(|id| self.brokers.contains_key(id)));
@@ -273,7 +276,9 @@ impl Election<'_> {
     /// the ISR since. Any other was behind, and its log may end in records that were never committed. If the whole ISR is lost, every
     /// replica is better than none.
     fn may_be_in_sync(&self, broker_id: BrokerId, log: &Replica) -> bool {
-        self.is_isr_lost() || self.partition.isr.contains(&broker_id) || log.last_epoch >= self.partition.leader_epoch
+        self.is_isr_lost()
+            || self.partition.electable().contains(&broker_id)
+            || log.last_epoch >= self.partition.leader_epoch
     }
 
     /// The key by which the most complete log is chosen.

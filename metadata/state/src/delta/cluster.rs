@@ -1,10 +1,11 @@
-//! Registrations: RegisterBroker, UnregisterBroker, BrokerRegistrationChange, the old Fence and Unfence, RegisterController.
+//! Registrations: RegisterBroker, UnregisterBroker, BrokerRegistrationChange, the old Fence and Unfence, RegisterController,
+//! UnregisterController.
 
 use std::sync::Arc;
 
 use kedge_protocol::metadata_records::{
     BrokerRegistrationChangeRecord, FenceBrokerRecord, RegisterBrokerRecord, RegisterControllerRecord,
-    UnfenceBrokerRecord, UnregisterBrokerRecord,
+    UnfenceBrokerRecord, UnregisterBrokerRecord, UnregisterControllerRecord,
 };
 
 use super::{Delta, ReplayError};
@@ -28,6 +29,11 @@ impl Delta {
     pub(super) fn replay_register_controller(&mut self, record: &RegisterControllerRecord) {
         let registration = ControllerRegistration::from_record(record);
         self.image.cluster.controllers.insert(record.controller_id, Arc::new(registration));
+        self.touched.controllers.insert(record.controller_id);
+    }
+
+    pub(super) fn replay_unregister_controller(&mut self, record: &UnregisterControllerRecord) {
+        self.image.cluster.controllers.remove(&record.controller_id);
         self.touched.controllers.insert(record.controller_id);
     }
 
@@ -75,6 +81,9 @@ impl Delta {
         // An empty list says "no change": the record cannot express "no directories".
         if !record.log_dirs.is_empty() {
             registration.directories = sorted_directories(&record.log_dirs);
+        }
+        if let Some(cordoned) = &record.cordoned_log_dirs {
+            registration.cordoned_directories = Some(sorted_directories(cordoned));
         }
         self.put_registration(registration);
         Ok(())

@@ -111,10 +111,10 @@ pub enum ReplayError {
         /// The record's type.
         record: &'static str,
     },
-    /// The record exists only at levels of metadata.version that Kedge does not run at.
-    #[error("{record} needs a metadata.version above {}", MetadataVersion::LATEST)]
-    AboveSupportedLevel {
-        /// The record's type.
-        record: &'static str,
+    /// A ClearElrRecord names a topic that does not exist.
+    #[error("ClearElrRecord for topic {topic_name}, which does not exist")]
+    UnknownTopicName {
+        /// The name in the record.
+        topic_name: String,
     },
 }

@@ -141,7 +141,8 @@ impl Delta {
             M::DelegationToken(record) => self.replay_delegation_token(record),
             M::RemoveDelegationToken(record) => self.replay_remove_delegation_token(record),
             M::NoOp(_) => {}
-            M::ClearElr(_) => return Err(ReplayError::AboveSupportedLevel { record: "ClearElrRecord" }),
+            M::ClearElr(record) => self.replay_clear_elr(record)?,
+            M::UnregisterController(record) => self.replay_unregister_controller(record),
             M::BeginTransaction(_) => return Err(ReplayError::TransactionMarker { record: "BeginTransactionRecord" }),
             M::EndTransaction(_) => return Err(ReplayError::TransactionMarker { record: "EndTransactionRecord" }),
             M::AbortTransaction(_) => return Err(ReplayError::TransactionMarker { record: "AbortTransactionRecord" }),

@@ -1,8 +1,10 @@
-//! Topics and partitions: Topic, Partition (an absolute upsert), PartitionChange (a merge), RemoveTopic.
+//! Topics and partitions: Topic, Partition (an absolute upsert), PartitionChange (a merge), ClearElr, RemoveTopic.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use kedge_protocol::metadata_records::{PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord};
+use kedge_protocol::metadata_records::{
+    ClearElrRecord, PartitionChangeRecord, PartitionRecord, RemoveTopicRecord, TopicRecord,
+};
 
 use super::{Delta, ReplayError};
 use crate::{
@@ -53,6 +55,30 @@ impl Delta {
             && merged.isr.iter().all(|member| self.image.commits_nothing_alone(&topic.name, *member));
         self.put_partition(topic_id, partition_id, merged);
         Ok(())
+    }
+
+    /// As in Kafka, each partition that it changes gets a new partition epoch.
+    pub(super) fn replay_clear_elr(&mut self, record: &ClearElrRecord) -> Result<(), ReplayError> {
+        let topics = &self.image.topics;
+        let cleared: Vec<&Arc<TopicImage>> = match topics.get(&record.topic_name) {
+            Some(topic) => vec![topic],
+            None if record.topic_name.is_empty() => topics.by_id.values().collect(),
+            None => return Err(ReplayError::UnknownTopicName { topic_name: record.topic_name.clone() }),
+        };
+        let mut changes = Vec::new();
+        for topic in cleared {
+            let has_elr = |it: &PartitionImage| !(it.elr.is_empty() && it.last_known_elr.is_empty()) && it.can_change();
+            changes.extend(topic.partitions.iter().filter(|(_, it)| has_elr(it)).map(|(id, _)| {
+                PartitionChangeRecord {
+                    topic_id: topic.topic_id,
+                    partition_id: *id,
+                    eligible_leader_replicas: Some(Vec::new()),
+                    last_known_elr: Some(Vec::new()),
+                    ..Default::default()
+                }
+            }));
+        }
+        changes.iter().try_for_each(|change| self.replay_partition_change(change))
     }
 
     pub(super) fn replay_remove_topic(&mut self, record: &RemoveTopicRecord) -> Result<(), ReplayError> {

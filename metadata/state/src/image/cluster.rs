@@ -83,6 +83,11 @@ impl Endpoint {
     }
 }
 
+/// The feature under which a Kedge broker registers the `min.insync.replicas` of its properties file, as the highest level.
+///
+/// A registration has no other field for it. The range begins at 0, so every controller accepts it, and keeps it in the metadata log.
+pub const STATIC_MIN_ISR_FEATURE: &str = "kedge.min.insync.replicas";
+
 /// A broker as it registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BrokerRegistration {
@@ -106,6 +111,8 @@ pub struct BrokerRegistration {
     pub is_migrating_zk_broker: bool,
     /// Ids of its online log directories, sorted when read from a record, as Kafka does.
     pub directories: Vec<Uuid>,
+    /// IDs of the directories that get no new replicas, sorted. None until a heartbeat has named them.
+    pub cordoned_directories: Option<Vec<Uuid>>,
 }
 
 impl BrokerRegistration {
@@ -137,6 +144,7 @@ impl BrokerRegistration {
             in_controlled_shutdown: record.in_controlled_shutdown,
             is_migrating_zk_broker: record.is_migrating_zk_broker,
             directories: sorted_directories(&record.log_dirs),
+            cordoned_directories: record.cordoned_log_dirs.as_deref().map(sorted_directories),
         }
     }
 
@@ -164,6 +172,7 @@ impl BrokerRegistration {
             fenced: self.fenced,
             in_controlled_shutdown: self.in_controlled_shutdown,
             log_dirs: self.directories.clone(),
+            cordoned_log_dirs: self.cordoned_directories.clone(),
         }
     }
 
@@ -172,6 +181,17 @@ impl BrokerRegistration {
     pub fn is_apache_in_migration_mode(&self) -> bool {
         let levels = self.features.get(METADATA_VERSION_FEATURE);
         self.is_migrating_zk_broker && levels.is_some_and(|(lowest, highest)| lowest == highest)
+    }
+
+    /// The `min.insync.replicas` of its properties file. Apache Kafka does not report it.
+    pub fn static_min_isr(&self) -> Option<usize> {
+        usize::try_from(self.features.get(STATIC_MIN_ISR_FEATURE)?.1).ok()
+    }
+
+    /// Whether all its log directories are cordoned.
+    pub fn is_cordoned(&self) -> bool {
+        let cordoned = self.cordoned_directories.as_deref().unwrap_or_default();
+        !self.directories.is_empty() && self.directories.iter().all(|directory| cordoned.contains(directory))
     }
 
     /// May lead partitions and stay in ISRs: registered, unfenced, not shutting down.
@@ -251,7 +271,7 @@ fn sorted_by_name(listeners: impl Iterator<Item = Endpoint>) -> Vec<Endpoint> {
 }
 
 /// Directory ids in an order that does not depend on who wrote them down.
-pub(crate) fn sorted_directories(directories: &[Uuid]) -> Vec<Uuid> {
+pub fn sorted_directories(directories: &[Uuid]) -> Vec<Uuid> {
     let mut directories = directories.to_vec();
     directories.sort_unstable();
     directories

@@ -2,7 +2,10 @@
 
 use imbl::OrdMap;
 
-use crate::{MetadataLogId, MetadataVersion, metadata_version::GROUP_VERSION_FEATURE};
+use crate::{
+    MetadataLogId, MetadataVersion,
+    metadata_version::{ELR_VERSION_FEATURE, GROUP_VERSION_FEATURE},
+};
 
 /// The state of the cluster's migration, as Kafka stores it (ZkMigrationStateRecord). The numbers of MIGRATION and PRE_MIGRATION look
 /// swapped, but they are Kafka's.
@@ -50,9 +53,26 @@ pub struct FeaturesImage {
 }
 
 impl FeaturesImage {
-    /// The level to choose record versions by: the finalized one, or the latest while none is known.
-    pub fn metadata_version_or_latest(&self) -> MetadataVersion {
-        self.metadata_version.unwrap_or(MetadataVersion::LATEST)
+    /// The finalized level, or that of Kafka 3.9 while there is none.
+    pub fn metadata_version_or_default(&self) -> MetadataVersion {
+        self.metadata_version.unwrap_or(MetadataVersion::KAFKA_3_9)
+    }
+
+    /// The finalized level of a feature other than `metadata.version`.
+    pub fn level(&self, feature: &str) -> i16 {
+        self.finalized_levels.get(feature).copied().unwrap_or(0)
+    }
+
+    /// Whether eligible leader replicas are enabled.
+    pub fn has_elr(&self) -> bool {
+        self.finalized_levels.contains_key(ELR_VERSION_FEATURE)
+    }
+
+    /// The finalized levels that Apache Kafka 3.9 and ZooKeeper mode do not have, as `NAME=LEVEL`.
+    pub fn levels_of_kafka_4(&self) -> Vec<String> {
+        let version = self.metadata_version.filter(|version| *version > MetadataVersion::KAFKA_3_9);
+        let version = version.map(|version| format!("metadata.version={}", version.feature_level()));
+        version.into_iter().chain(self.finalized_levels.iter().map(|(name, level)| format!("{name}={level}"))).collect()
     }
 
     /// Whether `group.version` is finalized, which enables the consumer protocol.

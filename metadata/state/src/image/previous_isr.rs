@@ -1,4 +1,4 @@
-//! Which replicas were last in sync with the only member of an ISR.
+//! Which replicas were last in sync with the only member of an ISR, or with each other if the ISR is empty.
 //!
 //! With `min.insync.replicas` of 2 or more, nothing is committed while the ISR has one member. The replicas that left it last
 //! therefore have every committed record, like Kafka's eligible leader replicas (KIP-966).
@@ -77,10 +77,11 @@ impl PartitionImage {
 
     /// The former members that are still replicas. None matters to a larger ISR, or after an unclean election.
     fn relevant_among(&self, former_members: &[BrokerId]) -> Vec<BrokerId> {
-        let ([member], LeaderRecoveryState::Recovered) = (self.isr.as_slice(), self.leader_recovery_state) else {
+        if self.isr.len() > 1 || self.leader_recovery_state != LeaderRecoveryState::Recovered {
             return Vec::new();
-        };
-        self.replicas.iter().copied().filter(|replica| replica != member && former_members.contains(replica)).collect()
+        }
+        let is_former = |replica: &BrokerId| !self.isr.contains(replica) && former_members.contains(replica);
+        self.replicas.iter().copied().filter(is_former).collect()
     }
 }
 

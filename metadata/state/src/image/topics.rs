@@ -177,7 +177,7 @@ pub struct PartitionImage {
     pub adding_replicas: Vec<BrokerId>,
     /// Eligible leader replicas (KIP-966).
     pub elr: Vec<BrokerId>,
-    /// Last known eligible leader replicas (KIP-966).
+    /// With eligible leader replicas, the last leader of a partition that has none.
     pub last_known_elr: Vec<BrokerId>,
     /// See [`PartitionImage::last_full_isr`].
     pub previous_isr: PreviousIsr,
@@ -281,6 +281,18 @@ impl PartitionImage {
     /// and would continue its epoch with a log that may have lost acknowledged records.
     pub fn acting_leader(&self) -> BrokerId {
         if self.can_change() { self.leader } else { Self::NO_LEADER }
+    }
+
+    /// The leader, or else the one that led last, if that is known.
+    pub fn last_leader(&self) -> Option<BrokerId> {
+        let leaders = [&self.leader].into_iter().chain(&self.last_known_elr).chain(&self.isr);
+        leaders.copied().find(|leader| *leader != Self::NO_LEADER)
+    }
+
+    /// The replicas from which a leader can be elected cleanly, in Kafka's order: the ISR, or else the eligible leader replicas, or
+    /// else the last known leader.
+    pub fn electable(&self) -> &[BrokerId] {
+        [&self.isr, &self.elr].into_iter().find(|replicas| !replicas.is_empty()).unwrap_or(&self.last_known_elr)
     }
 
     /// The change that raises the leader epoch and keeps the leader. None if the epochs cannot rise.

@@ -55,7 +55,7 @@ fn read(file_name: &str) -> Vec<FixtureBatch> {
 /// The image of everything below `end_offset`, transactions resolved.
 fn image_below(end_offset: i64) -> Image {
     let mut buffer = TransactionBuffer::new(0);
-    let mut image = Image::empty(Dialect::kraft(MetadataVersion::LATEST));
+    let mut image = Image::empty(Dialect::kraft(MetadataVersion::KAFKA_3_9));
     for batch in read(LOG).into_iter().take_while(|batch| batch.last_offset < end_offset) {
         let records = Record::decode_batch(batch.frames).expect("Apache's frames decode");
         let FixtureBatch { base_offset, last_offset, leader_epoch, .. } = batch;
@@ -77,7 +77,7 @@ fn every_record_is_encoded_again_byte_for_byte() {
             let mut encoded = Vec::new();
             record.encode_frame(record_version, &mut encoded).expect("it was read at that version");
             assert_eq!(encoded, frame, "{record:?}");
-            assert_eq!(Record::record_version(&record, MetadataVersion::LATEST), record_version, "{record:?}");
+            assert_eq!(Record::record_version(&record, MetadataVersion::KAFKA_3_9), record_version, "{record:?}");
             types.insert(record.api_key());
             count += 1;
         }
@@ -107,12 +107,12 @@ fn apaches_snapshots_are_images_of_its_log_and_ours_have_the_same_records() {
     for (end_offset, file_name) in SNAPSHOTS {
         let frames: Vec<Bytes> = read(file_name).into_iter().flat_map(|batch| batch.frames).collect();
         let records = Record::decode_batch(frames).expect("Apache's frames decode");
-        let snapshot = Image::from_records(Dialect::kraft(MetadataVersion::LATEST), &records).expect("they replay");
+        let snapshot = Image::from_records(Dialect::kraft(MetadataVersion::KAFKA_3_9), &records).expect("they replay");
         let image = image_below(end_offset);
         assert_eq!(crate::common::image_text(&snapshot), crate::common::image_text(&image), "{file_name}");
         assert_eq!(snapshot, image, "{file_name}");
 
-        let ours = Record::encode_batch(&image.records(), MetadataVersion::LATEST).expect("they fit their versions");
+        let ours = Record::encode_batch(&image.records(), MetadataVersion::KAFKA_3_9).expect("they fit their versions");
         let ours = Record::decode_batch(ours.frames).expect("our own frames decode");
         assert_eq!(classes(&ours), classes(&records), "{file_name}: the classes come in Kafka's order");
         assert_eq!(in_one_order(ours), in_one_order(records), "{file_name}");

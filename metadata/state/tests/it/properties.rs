@@ -66,7 +66,7 @@ fn records_survive_the_log_byte_for_byte() {
             image.topics.by_id.insert(topic.topic_id, topic.into());
         }
         let records = image.records();
-        let metadata_version = image.features.metadata_version_or_latest();
+        let metadata_version = image.features.metadata_version_or_default();
         let encoded = Record::encode_batch(&records, metadata_version).expect("every record fits its version");
         let mut decoded = Record::decode_batch(encoded.frames.clone()).expect("our own frames decode");
         decoded.extend(encoded.sidecar.iter().cloned().map(Record::Sidecar));
@@ -81,7 +81,8 @@ fn an_elr_below_its_level_is_refused_not_dropped() {
     let mut partition = crate::common::random_partition(&mut rng);
     partition.elr = vec![1];
     let record = MetadataRecord::Partition(partition.to_record(crate::common::uuid(1), 0)).into();
-    Record::encode_batch(&[record], kedge_metadata_state::MetadataVersion::LATEST).expect_err("version 1 has no ELR");
+    Record::encode_batch(&[record], kedge_metadata_state::MetadataVersion::KAFKA_3_9)
+        .expect_err("version 1 has no ELR");
 }
 
 #[test]
@@ -233,6 +234,7 @@ fn random_record(rng: &mut Random) -> MetadataRecord {
         5 => MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
             broker_id,
             broker_epoch,
+            cordoned_log_dirs: None,
             fenced: rng.below(4) as i8 - 1,
             in_controlled_shutdown: rng.below(4) as i8 - 1,
             log_dirs: vec![],

@@ -125,7 +125,7 @@ fn transcript(base: &Image, record: &Record) -> String {
         }
     }
     if let Record::Metadata(record) = record {
-        let version = Record::record_version(record, MetadataVersion::LATEST);
+        let version = Record::record_version(record, MetadataVersion::KAFKA_3_9);
         writeln!(text, "  record version: {version}").expect("a string takes anything");
     }
     text
@@ -234,6 +234,7 @@ fn broker_change(fenced: i8, in_controlled_shutdown: i8, log_dirs: &[u128]) -> R
         fenced,
         in_controlled_shutdown,
         log_dirs,
+        cordoned_log_dirs: None,
     })
     .into()
 }
@@ -350,6 +351,7 @@ fn topic_cases() -> Vec<Record> {
         M::RemoveTopic(RemoveTopicRecord { topic_id: uuid(101) }).into(),
         M::RemoveTopic(RemoveTopicRecord { topic_id: uuid(999) }).into(),
         M::ClearElr(ClearElrRecord { topic_name: "orders".to_owned() }).into(),
+        M::ClearElr(ClearElrRecord { topic_name: "none".to_owned() }).into(),
     ]
 }
 
@@ -370,7 +372,7 @@ fn other_cases() -> Vec<Record> {
         config(8, "1", "kafka", Some("DEBUG")),
         feature("metadata.version", 17),
         feature("metadata.version", 16),
-        feature("metadata.version", 22),
+        feature("metadata.version", 34),
         feature("metadata.version", 0),
         feature("group.version", 0),
         feature("transaction.version", 2),

@@ -65,10 +65,10 @@ mod tests {
 
     #[test]
     fn only_levels_at_which_kedge_cannot_be_mixed_in_exclude_a_handover() {
-        let excluded = [16, 17, 21, 22].map(|level| excludes_handover(METADATA_VERSION_FEATURE, level));
+        let excluded = [16, 17, 33, 34].map(|level| excludes_handover(METADATA_VERSION_FEATURE, level));
         assert_eq!(excluded, [true, false, false, true]);
         assert_eq!([0, 1].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
-        assert_eq!([0, 1].map(|level| excludes_handover("transaction.version", level)), [false, true]);
+        assert_eq!([0, 1].map(|level| excludes_handover("share.version", level)), [false, true]);
         assert!(!excludes_handover("group.version", 1));
     }
 }

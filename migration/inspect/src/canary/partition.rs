@@ -160,7 +160,11 @@ impl Partition {
             transactional_id: None,
             acks: -1,
             timeout_ms: BROKER_TIMEOUT_MS,
-            topic_data: vec![TopicProduceData { name: TOPIC.to_owned(), partition_data: vec![data] }],
+            topic_data: vec![TopicProduceData {
+                name: TOPIC.to_owned(),
+                partition_data: vec![data],
+                ..Default::default()
+            }],
         };
         let response = self.call(3..=9, &request).await?;
         let appended = response.responses.into_iter().flat_map(|topic| topic.partition_responses).next();

@@ -23,6 +23,7 @@ fn registration_of_process(broker_id: i32, incarnation: u128) -> Record {
         fenced: false,
         in_controlled_shutdown: false,
         is_migrating_zk_broker: true,
+        cordoned_directories: None,
         directories: Vec::new(),
     };
     MetadataRecord::RegisterBroker(broker.to_record()).into()

@@ -287,6 +287,7 @@ const PURE_BLOCKS: &[&str] = &[
     "crc32fast",
     "twox-hash",
     "imbl",
+    "ipnet",
     "serde",
     "serde_json",
     "flate2",

@@ -72,12 +72,12 @@ fn what_was_appended_but_not_acknowledged_keeps_its_offset() {
 
 #[test]
 fn acks_zero_closes_the_connection_on_any_failure() {
-    let topic_names = ["t".to_owned()];
+    let topics = [TopicProduceResponse { name: "t".to_owned(), ..Default::default() }];
     let asked = || RequestedPartition { topic: 0, index: 1, admitted: Err(ErrorCode::NONE) };
     let appended = Appended { base_offset: 0, log_append_time_ms: -1, log_start_offset: 0 };
-    let good = acks_zero(&topic_names, [(asked(), Ok(appended))].into_iter());
+    let good = acks_zero(&topics, [(asked(), Ok(appended))].into_iter());
     assert!(matches!(good, Answer::Nothing), "{good:?}");
     let failure = ProduceFailure::from(ErrorCode::NOT_LEADER_OR_FOLLOWER);
-    let bad = acks_zero(&topic_names, [(asked(), Ok(appended)), (asked(), Err(failure))].into_iter());
+    let bad = acks_zero(&topics, [(asked(), Ok(appended)), (asked(), Err(failure))].into_iter());
     assert!(matches!(bad, Answer::Failed(reason, errors) if reason.contains("t-1") && errors.iter().count() == 2));
 }

@@ -106,6 +106,7 @@ fn records() -> Vec<(ApiKey, Sample)> {
         topic_data: vec![produce_request::TopicProduceData {
             name: orders(),
             partition_data: vec![produce_request::PartitionProduceData { records, ..Default::default() }],
+            ..Default::default()
         }],
         ..Default::default()
     };
@@ -232,6 +233,7 @@ fn transactions() -> Vec<(ApiKey, Sample)> {
             topics: vec![txn_offset_commit_request::TxnOffsetCommitRequestTopic {
                 name: orders(),
                 partitions: vec![Default::default()],
+                ..Default::default()
             }],
             ..Default::default()
         }),
@@ -547,7 +549,8 @@ async fn every_transactional_batch_needs_permission_for_a_transactional_id() {
         let data = |index, records| produce_request::PartitionProduceData { index, records: Some(records) };
         let partition_data = vec![data(0, transactional_batch()), data(1, batch(0))];
         for partition_data in [partition_data.iter().rev().cloned().collect(), partition_data] {
-            let topic_data = vec![produce_request::TopicProduceData { name: orders(), partition_data }];
+            let topic_data =
+                vec![produce_request::TopicProduceData { name: orders(), partition_data, ..Default::default() }];
             let request = ProduceRequest {
                 transactional_id: transactional_id.clone(),
                 acks: 1,

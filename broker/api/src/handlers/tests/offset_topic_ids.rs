@@ -151,12 +151,20 @@ async fn an_offset_of_a_transaction_belongs_to_the_topic_that_it_was_sent_for() 
         transactional_id: "payments".to_owned(),
         group_id: "g".to_owned(),
         producer_id: 7,
-        topics: vec![TxnOffsetCommitRequestTopic { name: "orders".to_owned(), partitions: vec![partition] }],
+        topics: vec![TxnOffsetCommitRequestTopic {
+            name: "orders".to_owned(),
+            partitions: vec![partition],
+            ..Default::default()
+        }],
         ..Default::default()
     };
     assert_eq!(node.ask(3, &commit).await.expect("served").topics[0].partitions[0].error_code, 0);
     node.fail_over().await;
-    node.services.groups.mark(0, Marker { producer: (7, 0), is_commit: true, coordinator_epoch: 0 }).await.unwrap();
+    node.services
+        .groups
+        .mark(0, Marker { producer: (7, 0), is_commit: true, coordinator_epoch: 0, version: Default::default() })
+        .await
+        .unwrap();
     assert_eq!(node.orders_offset().await, Ok(Some(5)));
     node.replace_orders(kraft(), Some(NEW_ID));
     assert_eq!(node.orders_offset().await, Ok(None));

@@ -24,8 +24,11 @@ impl TestNode {
         batch.append(0, None, Some(b"v"), &[]);
         let records = Some(Records::Bytes(batch.build()));
         let data = |index: &i32| PartitionProduceData { index: *index, records: records.clone() };
-        let topic =
-            TopicProduceData { name: "orders".to_owned(), partition_data: partitions.iter().map(data).collect() };
+        let topic = TopicProduceData {
+            name: "orders".to_owned(),
+            partition_data: partitions.iter().map(data).collect(),
+            ..Default::default()
+        };
         let request = ProduceRequest { acks, timeout_ms: 30_000, topic_data: vec![topic], ..Default::default() };
         produce::handle(self.services.clone(), RequestContext::for_test(ApiKey::PRODUCE, 9), request).await
     }

@@ -182,6 +182,7 @@ async fn what_is_produced_and_fetched_counts() {
         topic_data: vec![produce_request::TopicProduceData {
             name: "x".repeat(300),
             partition_data: vec![Default::default()],
+            ..Default::default()
         }],
         ..Default::default()
     };

@@ -146,6 +146,7 @@ async fn no_request_waits_for_a_hung_controller_once_its_successor_is_known() {
         want_fence: false,
         want_shut_down: false,
         offline_log_dirs: Vec::new(),
+        cordoned_log_dirs: None,
     };
     let election = async {
         received_by_old.acquire_many(2).await.unwrap().forget();

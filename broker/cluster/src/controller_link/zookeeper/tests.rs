@@ -197,6 +197,7 @@ fn heartbeat(offline_log_dirs: Vec<Uuid>) -> Heartbeat {
         want_fence: false,
         want_shut_down: false,
         offline_log_dirs,
+        cordoned_log_dirs: None,
         failed_replicas: 0,
     }
 }

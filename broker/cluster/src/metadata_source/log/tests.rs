@@ -151,6 +151,7 @@ async fn a_broker_asks_to_be_fenced_while_it_cannot_fetch_from_a_controller_that
             want_fence: false,
             want_shut_down: false,
             offline_log_dirs: Vec::new(),
+            cordoned_log_dirs: None,
         };
         link.heartbeat(heartbeat).await.unwrap().is_fenced
     };

@@ -431,6 +431,7 @@ fn update_brokers(upserts: &mut Upserts, own: Own, live_brokers: &[UpdateMetadat
             fenced: false,
             in_controlled_shutdown: false,
             is_migrating_zk_broker: true,
+            cordoned_directories: None,
             directories: Vec::new(),
         };
         let record = registration.to_record();

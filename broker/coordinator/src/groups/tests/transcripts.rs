@@ -541,7 +541,9 @@ fn offsets_of_a_transaction_count_with_its_marker_unless_later_ones_are_there() 
     };
     let mark = |scene: &mut Scene, is_commit, result| {
         let waiter = scene.waiter("marker");
-        scene.core.mark(Marker { producer: (7, 0), is_commit, coordinator_epoch: 0 }, waiter);
+        scene
+            .core
+            .mark(Marker { producer: (7, 0), is_commit, coordinator_epoch: 0, version: Default::default() }, waiter);
         scene.settle();
         scene.end_write(result);
     };

@@ -126,8 +126,13 @@ impl Cluster {
         let image = self.markers.image.load().image;
         let all = image.topics.get("orders").unwrap().partitions.keys().copied().collect();
         let partitions = [("orders".to_owned(), all)].into();
-        let marking =
-            Marking { transactional_id: "payments".to_owned(), producer: (7, 0), is_commit: false, partitions };
+        let marking = Marking {
+            transactional_id: "payments".to_owned(),
+            producer: (7, 0),
+            is_commit: false,
+            version: Default::default(),
+            partitions,
+        };
         let change = async {
             tokio::time::sleep(Duration::from_secs(2)).await;
             after_2_s();

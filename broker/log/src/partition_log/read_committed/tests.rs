@@ -254,15 +254,45 @@ fn a_marker_makes_a_guard_void_and_no_batch_overtakes_the_first() {
         let appended = bench.log.append_checked(&checked, OF_CLIENT.leader_epoch, Some(guard));
         appended.map(|info| info.first_offset).map_err(|error| error.error_code().name())
     };
-    let late = bench.log.guard(7, 0, 0);
+    let late = bench.log.guard((7, 0), 0, false);
     bench.tell("7a");
-    let (first, second) = (bench.log.guard(7, 0, 0), bench.log.guard(7, 0, 1));
+    let (first, second) = (bench.log.guard((7, 0), 0, false), bench.log.guard((7, 0), 1, false));
     assert_eq!(append(0, late), Err("NOT_ENOUGH_REPLICAS"));
     assert_eq!(append(1, second), Err("OUT_OF_ORDER_SEQUENCE_NUMBER"));
     assert_eq!([append(0, first), append(1, second)], [Ok(1), Ok(2)]);
-    let while_open = bench.log.guard(7, 0, 2);
+    let while_open = bench.log.guard((7, 0), 2, false);
     bench.tell("7c");
     assert_eq!([append(1, while_open), append(2, while_open)], [Ok(2), Err("NOT_ENOUGH_REPLICAS")]);
+}
+
+#[test]
+fn with_version_2_a_marker_ends_only_an_earlier_epoch() {
+    let bench = Bench::new();
+    let append = |batch: BatchBuilder, origin, guard| {
+        let batch = batch.build();
+        let appended = bench.log.append_checked(&bench.log.check(&batch, origin, true).unwrap(), 0, Some(guard));
+        appended.map(|info| info.first_offset).map_err(|error| error.error_code().name())
+    };
+    let records = |epoch, sequence, guard| {
+        let mut batch = BatchBuilder::new(0).producer(7, epoch, sequence).transactional();
+        batch.append(1, None, Some(b"value"), &[]);
+        append(batch, AppendOrigin::Client, guard)
+    };
+    let marker = |epoch| {
+        let mut batch = BatchBuilder::new(0).producer(7, epoch, -1).transactional().control();
+        batch.append_transaction_marker(1, ControlType::Abort, 0);
+        append(batch, AppendOrigin::Coordinator, crate::Guard::EndsEarlierEpoch)
+    };
+    let guard = |epoch, sequence| bench.log.guard((7, epoch), sequence, true);
+    assert_eq!(records(0, 1, guard(0, 1)), Err("OUT_OF_ORDER_SEQUENCE_NUMBER"));
+    assert_eq!(records(0, 0, guard(0, 0)), Ok(0));
+
+    // The next transaction's batch arrives before the marker, and waits for the coordinator.
+    let early = guard(1, 0);
+    assert_ne!(early, crate::Guard::Open);
+    assert_eq!([marker(1), marker(1), records(1, 0, early)], [Ok(1), Ok(2), Ok(3)]);
+    assert_eq!([marker(1), marker(2)], [Err("INVALID_PRODUCER_EPOCH"), Ok(4)]);
+    assert_eq!(records(1, 1, guard(1, 1)), Err("INVALID_PRODUCER_EPOCH"));
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::api::ApiKey;
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `BrokerHeartbeatRequest` of `BrokerHeartbeatRequest`, versions 0–1.
+/// `BrokerHeartbeatRequest` of `BrokerHeartbeatRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BrokerHeartbeatRequest {
     /// BrokerId: `int32 0+`.
@@ -20,6 +20,8 @@ pub struct BrokerHeartbeatRequest {
     pub want_shut_down: bool,
     /// OfflineLogDirs: `[]uuid 1+ tag=0`.
     pub offline_log_dirs: Vec<Uuid>,
+    /// CordonedLogDirs: `[]uuid 2+ null=2+ tag=1 default=null`.
+    pub cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 impl Default for BrokerHeartbeatRequest {
     fn default() -> Self {
@@ -30,6 +32,7 @@ impl Default for BrokerHeartbeatRequest {
             want_fence: false,
             want_shut_down: false,
             offline_log_dirs: Default::default(),
+            cordoned_log_dirs: None,
         }
     }
 }
@@ -45,10 +48,26 @@ impl Body for BrokerHeartbeatRequest {
             out.not_in_version("BrokerHeartbeatRequest.OfflineLogDirs", version);
         }
         let has_offline_log_dirs = has_offline_log_dirs && version >= 1;
-        out.uvarint(u32::from(has_offline_log_dirs));
+        let has_cordoned_log_dirs = self.cordoned_log_dirs.is_some();
+        if has_cordoned_log_dirs && version < 2 {
+            out.not_in_version("BrokerHeartbeatRequest.CordonedLogDirs", version);
+        }
+        let has_cordoned_log_dirs = has_cordoned_log_dirs && version >= 2;
+        out.uvarint(u32::from(has_offline_log_dirs) + u32::from(has_cordoned_log_dirs));
         if has_offline_log_dirs {
             let start = out.tag(0);
             out.array(true, "BrokerHeartbeatRequest.OfflineLogDirs", &self.offline_log_dirs, Encoder::uuid);
+            out.tag_end(start);
+        }
+        if has_cordoned_log_dirs {
+            let start = out.tag(1);
+            out.opt_array(
+                true,
+                true,
+                "BrokerHeartbeatRequest.CordonedLogDirs",
+                self.cordoned_log_dirs.as_deref(),
+                Encoder::uuid,
+            );
             out.tag_end(start);
         }
     }
@@ -61,12 +80,17 @@ impl Body for BrokerHeartbeatRequest {
             want_fence: input.bool(),
             want_shut_down: input.bool(),
             offline_log_dirs: Default::default(),
+            cordoned_log_dirs: None,
         };
         for _ in 0..input.tag_count() {
             let (tag, end) = input.tag();
             match tag {
                 0 if version >= 1 => this.offline_log_dirs = input.array(true, "OfflineLogDirs", Decoder::uuid),
                 0 => input.tag_not_in_version(0, version),
+                1 if version >= 2 => {
+                    this.cordoned_log_dirs = input.opt_array(true, true, "CordonedLogDirs", Decoder::uuid)
+                }
+                1 => input.tag_not_in_version(1, version),
                 _ => input.tag_skip(end),
             }
             input.tag_end(end);
@@ -87,13 +111,17 @@ impl Sample for BrokerHeartbeatRequest {
         if version >= 1 {
             this.offline_log_dirs = sample::vec(random, |random| sample::uuid(random));
         }
+        if version >= 2 {
+            this.cordoned_log_dirs =
+                sample::nullable(random, true, |random| sample::vec(random, |random| sample::uuid(random)));
+        }
         this
     }
 }
 impl Message for BrokerHeartbeatRequest {
     const NAME: &'static str = "BrokerHeartbeatRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for BrokerHeartbeatRequest {

@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `BrokerHeartbeatResponse` of `BrokerHeartbeatResponse`, versions 0–1.
+/// `BrokerHeartbeatResponse` of `BrokerHeartbeatResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq)]
 pub struct BrokerHeartbeatResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -66,7 +66,7 @@ impl Sample for BrokerHeartbeatResponse {
 impl Message for BrokerHeartbeatResponse {
     const NAME: &'static str = "BrokerHeartbeatResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)

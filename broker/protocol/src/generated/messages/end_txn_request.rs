@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `EndTxnRequest` of `EndTxnRequest`, versions 0–4.
+/// `EndTxnRequest` of `EndTxnRequest`, versions 0–5.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct EndTxnRequest {
     /// TransactionalId: `string 0+`.
@@ -57,7 +57,7 @@ impl Sample for EndTxnRequest {
 impl Message for EndTxnRequest {
     const NAME: &'static str = "EndTxnRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 4;
+    const MAX_VERSION: i16 = 5;
     const FIRST_FLEXIBLE: i16 = 3;
 }
 impl Request for EndTxnRequest {

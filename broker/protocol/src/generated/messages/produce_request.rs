@@ -3,8 +3,9 @@
 use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message, Records, Request};
-/// `ProduceRequest` of `ProduceRequest`, versions 0–11.
+/// `ProduceRequest` of `ProduceRequest`, versions 0–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ProduceRequest {
     /// TransactionalId: `string 3+ null=3+ default=null`.
@@ -63,25 +64,32 @@ impl Sample for ProduceRequest {
 impl Message for ProduceRequest {
     const NAME: &'static str = "ProduceRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 11;
+    const MAX_VERSION: i16 = 13;
     const FIRST_FLEXIBLE: i16 = 9;
 }
 impl Request for ProduceRequest {
     const KEY: ApiKey = ApiKey::PRODUCE;
     type Response = super::produce_response::ProduceResponse;
 }
-/// `TopicProduceData` of `ProduceRequest`, versions 0–11.
+/// `TopicProduceData` of `ProduceRequest`, versions 0–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicProduceData {
-    /// Name: `string 0+`.
+    /// Name: `string 0-12 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 13+ ignorable`.
+    pub topic_id: Uuid,
     /// PartitionData: `[]PartitionProduceData 0+`.
     pub partition_data: Vec<PartitionProduceData>,
 }
 impl Body for TopicProduceData {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 9;
-        out.string(flexible, "TopicProduceData.Name", &self.name);
+        if version <= 12 {
+            out.string(flexible, "TopicProduceData.Name", &self.name);
+        }
+        if version >= 13 {
+            out.uuid(self.topic_id);
+        }
         out.structs(flexible, version, "TopicProduceData.PartitionData", &self.partition_data);
         if flexible {
             out.uvarint(0);
@@ -91,7 +99,8 @@ impl Body for TopicProduceData {
         let outer = input.enter("TopicProduceData");
         let flexible = version >= 9;
         let this = TopicProduceData {
-            name: input.string(flexible, "Name"),
+            name: if version <= 12 { input.string(flexible, "Name") } else { Default::default() },
+            topic_id: if version >= 13 { input.uuid() } else { Default::default() },
             partition_data: input.structs(flexible, version, "PartitionData"),
         };
         if flexible {
@@ -105,12 +114,17 @@ impl Body for TopicProduceData {
 impl Sample for TopicProduceData {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 12 {
+            this.name = sample::string(random);
+        }
+        if version >= 13 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partition_data = sample::vec(random, |random| PartitionProduceData::sample(version, random));
         this
     }
 }
-/// `PartitionProduceData` of `ProduceRequest`, versions 0–11.
+/// `PartitionProduceData` of `ProduceRequest`, versions 0–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct PartitionProduceData {
     /// Index: `int32 0+`.

@@ -2,8 +2,9 @@
 
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `ProduceResponse` of `ProduceResponse`, versions 0–11.
+/// `ProduceResponse` of `ProduceResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct ProduceResponse {
     /// Responses: `[]TopicProduceResponse 0+`.
@@ -74,24 +75,31 @@ impl Sample for ProduceResponse {
 impl Message for ProduceResponse {
     const NAME: &'static str = "ProduceResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 11;
+    const MAX_VERSION: i16 = 13;
     const FIRST_FLEXIBLE: i16 = 9;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `TopicProduceResponse` of `ProduceResponse`, versions 0–11.
+/// `TopicProduceResponse` of `ProduceResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TopicProduceResponse {
-    /// Name: `string 0+`.
+    /// Name: `string 0-12 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 13+ ignorable`.
+    pub topic_id: Uuid,
     /// PartitionResponses: `[]PartitionProduceResponse 0+`.
     pub partition_responses: Vec<PartitionProduceResponse>,
 }
 impl Body for TopicProduceResponse {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 9;
-        out.string(flexible, "TopicProduceResponse.Name", &self.name);
+        if version <= 12 {
+            out.string(flexible, "TopicProduceResponse.Name", &self.name);
+        }
+        if version >= 13 {
+            out.uuid(self.topic_id);
+        }
         out.structs(flexible, version, "TopicProduceResponse.PartitionResponses", &self.partition_responses);
         if flexible {
             out.uvarint(0);
@@ -101,7 +109,8 @@ impl Body for TopicProduceResponse {
         let outer = input.enter("TopicProduceResponse");
         let flexible = version >= 9;
         let this = TopicProduceResponse {
-            name: input.string(flexible, "Name"),
+            name: if version <= 12 { input.string(flexible, "Name") } else { Default::default() },
+            topic_id: if version >= 13 { input.uuid() } else { Default::default() },
             partition_responses: input.structs(flexible, version, "PartitionResponses"),
         };
         if flexible {
@@ -115,12 +124,17 @@ impl Body for TopicProduceResponse {
 impl Sample for TopicProduceResponse {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 12 {
+            this.name = sample::string(random);
+        }
+        if version >= 13 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partition_responses = sample::vec(random, |random| PartitionProduceResponse::sample(version, random));
         this
     }
 }
-/// `PartitionProduceResponse` of `ProduceResponse`, versions 0–11.
+/// `PartitionProduceResponse` of `ProduceResponse`, versions 0–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PartitionProduceResponse {
     /// Index: `int32 0+`.
@@ -243,7 +257,7 @@ impl Sample for PartitionProduceResponse {
         this
     }
 }
-/// `BatchIndexAndErrorMessage` of `ProduceResponse`, versions 8–11.
+/// `BatchIndexAndErrorMessage` of `ProduceResponse`, versions 8–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct BatchIndexAndErrorMessage {
     /// BatchIndex: `int32 8+`.
@@ -288,7 +302,7 @@ impl Sample for BatchIndexAndErrorMessage {
         this
     }
 }
-/// `LeaderIdAndEpoch` of `ProduceResponse`, versions 10–11.
+/// `LeaderIdAndEpoch` of `ProduceResponse`, versions 10–13.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LeaderIdAndEpoch {
     /// LeaderId: `int32 10+ default=-1`.
@@ -324,7 +338,7 @@ impl Sample for LeaderIdAndEpoch {
         this
     }
 }
-/// `NodeEndpoint` of `ProduceResponse`, versions 10–11.
+/// `NodeEndpoint` of `ProduceResponse`, versions 10–13.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct NodeEndpoint {
     /// NodeId: `int32 10+`.

@@ -3,8 +3,9 @@
 use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `TxnOffsetCommitRequest` of `TxnOffsetCommitRequest`, versions 0–4.
+/// `TxnOffsetCommitRequest` of `TxnOffsetCommitRequest`, versions 0–6.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TxnOffsetCommitRequest {
     /// TransactionalId: `string 0+`.
@@ -109,25 +110,32 @@ impl Sample for TxnOffsetCommitRequest {
 impl Message for TxnOffsetCommitRequest {
     const NAME: &'static str = "TxnOffsetCommitRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 4;
+    const MAX_VERSION: i16 = 6;
     const FIRST_FLEXIBLE: i16 = 3;
 }
 impl Request for TxnOffsetCommitRequest {
     const KEY: ApiKey = ApiKey::TXN_OFFSET_COMMIT;
     type Response = super::txn_offset_commit_response::TxnOffsetCommitResponse;
 }
-/// `TxnOffsetCommitRequestTopic` of `TxnOffsetCommitRequest`, versions 0–4.
+/// `TxnOffsetCommitRequestTopic` of `TxnOffsetCommitRequest`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TxnOffsetCommitRequestTopic {
-    /// Name: `string 0+`.
+    /// Name: `string 0-5 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 6+ ignorable`.
+    pub topic_id: Uuid,
     /// Partitions: `[]TxnOffsetCommitRequestPartition 0+`.
     pub partitions: Vec<TxnOffsetCommitRequestPartition>,
 }
 impl Body for TxnOffsetCommitRequestTopic {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 3;
-        out.string(flexible, "TxnOffsetCommitRequestTopic.Name", &self.name);
+        if version <= 5 {
+            out.string(flexible, "TxnOffsetCommitRequestTopic.Name", &self.name);
+        }
+        if version >= 6 {
+            out.uuid(self.topic_id);
+        }
         out.structs(flexible, version, "TxnOffsetCommitRequestTopic.Partitions", &self.partitions);
         if flexible {
             out.uvarint(0);
@@ -137,7 +145,8 @@ impl Body for TxnOffsetCommitRequestTopic {
         let outer = input.enter("TxnOffsetCommitRequestTopic");
         let flexible = version >= 3;
         let this = TxnOffsetCommitRequestTopic {
-            name: input.string(flexible, "Name"),
+            name: if version <= 5 { input.string(flexible, "Name") } else { Default::default() },
+            topic_id: if version >= 6 { input.uuid() } else { Default::default() },
             partitions: input.structs(flexible, version, "Partitions"),
         };
         if flexible {
@@ -151,12 +160,17 @@ impl Body for TxnOffsetCommitRequestTopic {
 impl Sample for TxnOffsetCommitRequestTopic {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 5 {
+            this.name = sample::string(random);
+        }
+        if version >= 6 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partitions = sample::vec(random, |random| TxnOffsetCommitRequestPartition::sample(version, random));
         this
     }
 }
-/// `TxnOffsetCommitRequestPartition` of `TxnOffsetCommitRequest`, versions 0–4.
+/// `TxnOffsetCommitRequestPartition` of `TxnOffsetCommitRequest`, versions 0–6.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TxnOffsetCommitRequestPartition {
     /// PartitionIndex: `int32 0+`.

@@ -2,8 +2,9 @@
 
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
+use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `TxnOffsetCommitResponse` of `TxnOffsetCommitResponse`, versions 0–4.
+/// `TxnOffsetCommitResponse` of `TxnOffsetCommitResponse`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TxnOffsetCommitResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -46,24 +47,31 @@ impl Sample for TxnOffsetCommitResponse {
 impl Message for TxnOffsetCommitResponse {
     const NAME: &'static str = "TxnOffsetCommitResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 4;
+    const MAX_VERSION: i16 = 6;
     const FIRST_FLEXIBLE: i16 = 3;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)
     }
 }
-/// `TxnOffsetCommitResponseTopic` of `TxnOffsetCommitResponse`, versions 0–4.
+/// `TxnOffsetCommitResponseTopic` of `TxnOffsetCommitResponse`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TxnOffsetCommitResponseTopic {
-    /// Name: `string 0+`.
+    /// Name: `string 0-5 ignorable`.
     pub name: String,
+    /// TopicId: `uuid 6+ ignorable`.
+    pub topic_id: Uuid,
     /// Partitions: `[]TxnOffsetCommitResponsePartition 0+`.
     pub partitions: Vec<TxnOffsetCommitResponsePartition>,
 }
 impl Body for TxnOffsetCommitResponseTopic {
     fn write(&self, version: i16, out: &mut Encoder) {
         let flexible = version >= 3;
-        out.string(flexible, "TxnOffsetCommitResponseTopic.Name", &self.name);
+        if version <= 5 {
+            out.string(flexible, "TxnOffsetCommitResponseTopic.Name", &self.name);
+        }
+        if version >= 6 {
+            out.uuid(self.topic_id);
+        }
         out.structs(flexible, version, "TxnOffsetCommitResponseTopic.Partitions", &self.partitions);
         if flexible {
             out.uvarint(0);
@@ -73,7 +81,8 @@ impl Body for TxnOffsetCommitResponseTopic {
         let outer = input.enter("TxnOffsetCommitResponseTopic");
         let flexible = version >= 3;
         let this = TxnOffsetCommitResponseTopic {
-            name: input.string(flexible, "Name"),
+            name: if version <= 5 { input.string(flexible, "Name") } else { Default::default() },
+            topic_id: if version >= 6 { input.uuid() } else { Default::default() },
             partitions: input.structs(flexible, version, "Partitions"),
         };
         if flexible {
@@ -87,12 +96,17 @@ impl Body for TxnOffsetCommitResponseTopic {
 impl Sample for TxnOffsetCommitResponseTopic {
     fn sample(version: i16, random: sample::Random<'_>) -> Self {
         let mut this = Self::default();
-        this.name = sample::string(random);
+        if version <= 5 {
+            this.name = sample::string(random);
+        }
+        if version >= 6 {
+            this.topic_id = sample::uuid(random);
+        }
         this.partitions = sample::vec(random, |random| TxnOffsetCommitResponsePartition::sample(version, random));
         this
     }
 }
-/// `TxnOffsetCommitResponsePartition` of `TxnOffsetCommitResponse`, versions 0–4.
+/// `TxnOffsetCommitResponsePartition` of `TxnOffsetCommitResponse`, versions 0–6.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct TxnOffsetCommitResponsePartition {
     /// PartitionIndex: `int32 0+`.

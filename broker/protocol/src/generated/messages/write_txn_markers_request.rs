@@ -4,7 +4,7 @@ use crate::api::ApiKey;
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `WriteTxnMarkersRequest` of `WriteTxnMarkersRequest`, versions 0–1.
+/// `WriteTxnMarkersRequest` of `WriteTxnMarkersRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WriteTxnMarkersRequest {
     /// Markers: `[]WritableTxnMarker 0+`.
@@ -40,14 +40,14 @@ impl Sample for WriteTxnMarkersRequest {
 impl Message for WriteTxnMarkersRequest {
     const NAME: &'static str = "WriteTxnMarkersRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 1;
 }
 impl Request for WriteTxnMarkersRequest {
     const KEY: ApiKey = ApiKey::WRITE_TXN_MARKERS;
     type Response = super::write_txn_markers_response::WriteTxnMarkersResponse;
 }
-/// `WritableTxnMarker` of `WriteTxnMarkersRequest`, versions 0–1.
+/// `WritableTxnMarker` of `WriteTxnMarkersRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WritableTxnMarker {
     /// ProducerId: `int64 0+`.
@@ -60,6 +60,8 @@ pub struct WritableTxnMarker {
     pub topics: Vec<WritableTxnMarkerTopic>,
     /// CoordinatorEpoch: `int32 0+`.
     pub coordinator_epoch: i32,
+    /// TransactionVersion: `int8 2+ default=0 ignorable`.
+    pub transaction_version: i8,
 }
 impl Body for WritableTxnMarker {
     fn write(&self, version: i16, out: &mut Encoder) {
@@ -69,6 +71,9 @@ impl Body for WritableTxnMarker {
         out.bool(self.transaction_result);
         out.structs(flexible, version, "WritableTxnMarker.Topics", &self.topics);
         out.i32(self.coordinator_epoch);
+        if version >= 2 {
+            out.i8(self.transaction_version);
+        }
         if flexible {
             out.uvarint(0);
         }
@@ -82,6 +87,7 @@ impl Body for WritableTxnMarker {
             transaction_result: input.bool(),
             topics: input.structs(flexible, version, "Topics"),
             coordinator_epoch: input.i32(),
+            transaction_version: if version >= 2 { input.i8() } else { 0 },
         };
         if flexible {
             input.skip_tags();
@@ -99,10 +105,13 @@ impl Sample for WritableTxnMarker {
         this.transaction_result = random() & 1 == 1;
         this.topics = sample::vec(random, |random| WritableTxnMarkerTopic::sample(version, random));
         this.coordinator_epoch = sample::bits(random) as i32;
+        if version >= 2 {
+            this.transaction_version = sample::bits(random) as i8;
+        }
         this
     }
 }
-/// `WritableTxnMarkerTopic` of `WriteTxnMarkersRequest`, versions 0–1.
+/// `WritableTxnMarkerTopic` of `WriteTxnMarkersRequest`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WritableTxnMarkerTopic {
     /// Name: `string 0+`.

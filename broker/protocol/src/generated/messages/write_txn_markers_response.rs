@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `WriteTxnMarkersResponse` of `WriteTxnMarkersResponse`, versions 0–1.
+/// `WriteTxnMarkersResponse` of `WriteTxnMarkersResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WriteTxnMarkersResponse {
     /// Markers: `[]WritableTxnMarkerResult 0+`.
@@ -39,10 +39,10 @@ impl Sample for WriteTxnMarkersResponse {
 impl Message for WriteTxnMarkersResponse {
     const NAME: &'static str = "WriteTxnMarkersResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 1;
+    const MAX_VERSION: i16 = 2;
     const FIRST_FLEXIBLE: i16 = 1;
 }
-/// `WritableTxnMarkerResult` of `WriteTxnMarkersResponse`, versions 0–1.
+/// `WritableTxnMarkerResult` of `WriteTxnMarkersResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WritableTxnMarkerResult {
     /// ProducerId: `int64 0+`.
@@ -80,7 +80,7 @@ impl Sample for WritableTxnMarkerResult {
         this
     }
 }
-/// `WritableTxnMarkerTopicResult` of `WriteTxnMarkersResponse`, versions 0–1.
+/// `WritableTxnMarkerTopicResult` of `WriteTxnMarkersResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WritableTxnMarkerTopicResult {
     /// Name: `string 0+`.
@@ -120,7 +120,7 @@ impl Sample for WritableTxnMarkerTopicResult {
         this
     }
 }
-/// `WritableTxnMarkerPartitionResult` of `WriteTxnMarkersResponse`, versions 0–1.
+/// `WritableTxnMarkerPartitionResult` of `WriteTxnMarkersResponse`, versions 0–2.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct WritableTxnMarkerPartitionResult {
     /// PartitionIndex: `int32 0+`.

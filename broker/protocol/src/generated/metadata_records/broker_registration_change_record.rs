@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `BrokerRegistrationChangeRecord` of `BrokerRegistrationChangeRecord`, versions 0–2.
+/// `BrokerRegistrationChangeRecord` of `BrokerRegistrationChangeRecord`, versions 0–3.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct BrokerRegistrationChangeRecord {
     /// BrokerId: `int32 0+`.
@@ -17,6 +17,8 @@ pub struct BrokerRegistrationChangeRecord {
     pub in_controlled_shutdown: i8,
     /// LogDirs: `[]uuid 2+ tag=2`.
     pub log_dirs: Vec<Uuid>,
+    /// CordonedLogDirs: `[]uuid 3+ null=3+ tag=3 default=null`.
+    pub cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 impl Body for BrokerRegistrationChangeRecord {
     fn write(&self, version: i16, out: &mut Encoder) {
@@ -33,7 +35,17 @@ impl Body for BrokerRegistrationChangeRecord {
             out.not_in_version("BrokerRegistrationChangeRecord.LogDirs", version);
         }
         let has_log_dirs = has_log_dirs && version >= 2;
-        out.uvarint(u32::from(has_fenced) + u32::from(has_in_controlled_shutdown) + u32::from(has_log_dirs));
+        let has_cordoned_log_dirs = self.cordoned_log_dirs.is_some();
+        if has_cordoned_log_dirs && version < 3 {
+            out.not_in_version("BrokerRegistrationChangeRecord.CordonedLogDirs", version);
+        }
+        let has_cordoned_log_dirs = has_cordoned_log_dirs && version >= 3;
+        out.uvarint(
+            u32::from(has_fenced)
+                + u32::from(has_in_controlled_shutdown)
+                + u32::from(has_log_dirs)
+                + u32::from(has_cordoned_log_dirs),
+        );
         if has_fenced {
             let start = out.tag(0);
             out.i8(self.fenced);
@@ -49,6 +61,17 @@ impl Body for BrokerRegistrationChangeRecord {
             out.array(true, "BrokerRegistrationChangeRecord.LogDirs", &self.log_dirs, Encoder::uuid);
             out.tag_end(start);
         }
+        if has_cordoned_log_dirs {
+            let start = out.tag(3);
+            out.opt_array(
+                true,
+                true,
+                "BrokerRegistrationChangeRecord.CordonedLogDirs",
+                self.cordoned_log_dirs.as_deref(),
+                Encoder::uuid,
+            );
+            out.tag_end(start);
+        }
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("BrokerRegistrationChangeRecord");
@@ -58,6 +81,7 @@ impl Body for BrokerRegistrationChangeRecord {
             fenced: 0,
             in_controlled_shutdown: 0,
             log_dirs: Default::default(),
+            cordoned_log_dirs: None,
         };
         for _ in 0..input.tag_count() {
             let (tag, end) = input.tag();
@@ -67,6 +91,10 @@ impl Body for BrokerRegistrationChangeRecord {
                 1 => input.tag_not_in_version(1, version),
                 2 if version >= 2 => this.log_dirs = input.array(true, "LogDirs", Decoder::uuid),
                 2 => input.tag_not_in_version(2, version),
+                3 if version >= 3 => {
+                    this.cordoned_log_dirs = input.opt_array(true, true, "CordonedLogDirs", Decoder::uuid)
+                }
+                3 => input.tag_not_in_version(3, version),
                 _ => input.tag_skip(end),
             }
             input.tag_end(end);
@@ -88,12 +116,16 @@ impl Sample for BrokerRegistrationChangeRecord {
         if version >= 2 {
             this.log_dirs = sample::vec(random, |random| sample::uuid(random));
         }
+        if version >= 3 {
+            this.cordoned_log_dirs =
+                sample::nullable(random, true, |random| sample::vec(random, |random| sample::uuid(random)));
+        }
         this
     }
 }
 impl Message for BrokerRegistrationChangeRecord {
     const NAME: &'static str = "BrokerRegistrationChangeRecord";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 2;
+    const MAX_VERSION: i16 = 3;
     const FIRST_FLEXIBLE: i16 = 0;
 }

@@ -4,7 +4,7 @@
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `RegisterBrokerRecord` of `RegisterBrokerRecord`, versions 0–3.
+/// `RegisterBrokerRecord` of `RegisterBrokerRecord`, versions 0–4.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RegisterBrokerRecord {
     /// BrokerId: `int32 0+`.
@@ -27,6 +27,8 @@ pub struct RegisterBrokerRecord {
     pub in_controlled_shutdown: bool,
     /// LogDirs: `[]uuid 3+ tag=0`.
     pub log_dirs: Vec<Uuid>,
+    /// CordonedLogDirs: `[]uuid 4+ null=4+ tag=1 default=null`.
+    pub cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 impl Default for RegisterBrokerRecord {
     fn default() -> Self {
@@ -41,6 +43,7 @@ impl Default for RegisterBrokerRecord {
             fenced: true,
             in_controlled_shutdown: false,
             log_dirs: Default::default(),
+            cordoned_log_dirs: None,
         }
     }
 }
@@ -68,10 +71,26 @@ impl Body for RegisterBrokerRecord {
             out.not_in_version("RegisterBrokerRecord.LogDirs", version);
         }
         let has_log_dirs = has_log_dirs && version >= 3;
-        out.uvarint(u32::from(has_log_dirs));
+        let has_cordoned_log_dirs = self.cordoned_log_dirs.is_some();
+        if has_cordoned_log_dirs && version < 4 {
+            out.not_in_version("RegisterBrokerRecord.CordonedLogDirs", version);
+        }
+        let has_cordoned_log_dirs = has_cordoned_log_dirs && version >= 4;
+        out.uvarint(u32::from(has_log_dirs) + u32::from(has_cordoned_log_dirs));
         if has_log_dirs {
             let start = out.tag(0);
             out.array(true, "RegisterBrokerRecord.LogDirs", &self.log_dirs, Encoder::uuid);
+            out.tag_end(start);
+        }
+        if has_cordoned_log_dirs {
+            let start = out.tag(1);
+            out.opt_array(
+                true,
+                true,
+                "RegisterBrokerRecord.CordonedLogDirs",
+                self.cordoned_log_dirs.as_deref(),
+                Encoder::uuid,
+            );
             out.tag_end(start);
         }
     }
@@ -88,12 +107,17 @@ impl Body for RegisterBrokerRecord {
             fenced: input.bool(),
             in_controlled_shutdown: if version >= 1 { input.bool() } else { false },
             log_dirs: Default::default(),
+            cordoned_log_dirs: None,
         };
         for _ in 0..input.tag_count() {
             let (tag, end) = input.tag();
             match tag {
                 0 if version >= 3 => this.log_dirs = input.array(true, "LogDirs", Decoder::uuid),
                 0 => input.tag_not_in_version(0, version),
+                1 if version >= 4 => {
+                    this.cordoned_log_dirs = input.opt_array(true, true, "CordonedLogDirs", Decoder::uuid)
+                }
+                1 => input.tag_not_in_version(1, version),
                 _ => input.tag_skip(end),
             }
             input.tag_end(end);
@@ -122,16 +146,20 @@ impl Sample for RegisterBrokerRecord {
         if version >= 3 {
             this.log_dirs = sample::vec(random, |random| sample::uuid(random));
         }
+        if version >= 4 {
+            this.cordoned_log_dirs =
+                sample::nullable(random, true, |random| sample::vec(random, |random| sample::uuid(random)));
+        }
         this
     }
 }
 impl Message for RegisterBrokerRecord {
     const NAME: &'static str = "RegisterBrokerRecord";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 3;
+    const MAX_VERSION: i16 = 4;
     const FIRST_FLEXIBLE: i16 = 0;
 }
-/// `BrokerEndpoint` of `RegisterBrokerRecord`, versions 0–3.
+/// `BrokerEndpoint` of `RegisterBrokerRecord`, versions 0–4.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct BrokerEndpoint {
     /// Name: `string 0+`.
@@ -175,7 +203,7 @@ impl Sample for BrokerEndpoint {
         this
     }
 }
-/// `BrokerFeature` of `RegisterBrokerRecord`, versions 0–3.
+/// `BrokerFeature` of `RegisterBrokerRecord`, versions 0–4.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct BrokerFeature {
     /// Name: `string 0+`.

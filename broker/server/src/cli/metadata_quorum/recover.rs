@@ -150,7 +150,7 @@ fn dynamic_voters(node: &LocalNode, choice: &Choice<'_>) -> Result<Option<VoterS
         return Ok(None);
     }
     let image = &choice.image;
-    if undo::is_migration_open(image) || !image.features.metadata_version_or_latest().is_dynamic_quorum_supported() {
+    if undo::is_migration_open(image) || !image.features.metadata_version_or_default().is_dynamic_quorum_supported() {
         return Err(refused("This metadata needs a static quorum. Set controller.quorum.voters"));
     }
     let directory_id = directory_id(&node.config).map_err(refused)?;

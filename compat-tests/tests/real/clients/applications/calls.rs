@@ -156,6 +156,7 @@ impl Client<'_> {
             topics: vec![txn_offset_commit_request::TxnOffsetCommitRequestTopic {
                 name: "a".to_owned(),
                 partitions: vec![partition],
+                ..Default::default()
             }],
         };
         self.ask(what, api_version, &request, |answer| vec![answer.topics[0].partitions[0].error_code]);

@@ -213,7 +213,11 @@ impl<'a> Brokers<'a> {
     fn is_throttled(&self, at: Broker, login: Login<'_>) -> Result<bool, String> {
         let data =
             produce_request::PartitionProduceData { index: 0, records: Some(Records::Bytes(Default::default())) };
-        let topic = produce_request::TopicProduceData { name: "x".repeat(2_000), partition_data: vec![data] };
+        let topic = produce_request::TopicProduceData {
+            name: "x".repeat(2_000),
+            partition_data: vec![data],
+            ..Default::default()
+        };
         let request = ProduceRequest { acks: 1, topic_data: vec![topic], ..Default::default() };
         Ok(self.ask(at, login, &request)?.throttle_time_ms > 0)
     }

@@ -85,6 +85,7 @@ fn random_broker(rng: &mut Random, broker_id: i32) -> BrokerRegistration {
         fenced: rng.one_in(2),
         in_controlled_shutdown: rng.one_in(4),
         is_migrating_zk_broker: rng.one_in(4),
+        cordoned_directories: None,
         directories: (0..rng.below(3)).map(|directory| uuid(500 + directory)).collect(),
     }
 }

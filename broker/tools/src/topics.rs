@@ -24,6 +24,7 @@ use kedge_protocol::{
         delete_topics_request::DeleteTopicState,
         describe_configs_request::DescribeConfigsResource,
         describe_configs_response::DescribeConfigsResourceResult,
+        describe_topic_partitions_request::{Cursor, TopicRequest},
         metadata_response::MetadataResponseTopic,
     },
     wire::LazyArray,
@@ -461,8 +462,8 @@ async fn describe(args: &TopicsArgs, client: &mut AdminClient, text: &mut String
     let reassignments = reassignments(client).await?;
     let live: Vec<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
     let has_elr = args.topic_id.is_none() && client.is_served::<DescribeTopicPartitionsRequest>(Target::Any).await?;
-    let view =
-        View { report: args.report, live: &live, reassignments: &reassignments, elr: if has_elr { "" } else { "N/A" } };
+    let elr = if has_elr { Some(eligible_replicas(client, &topics).await?) } else { None };
+    let view = View { report: args.report, live: &live, reassignments: &reassignments, elr: elr.as_ref() };
     for topic in &topics {
         let name = topic.name.as_deref().unwrap_or_default();
         let configs = configs.get(name).map(Vec::as_slice).unwrap_or_default();
@@ -494,6 +495,32 @@ async fn topic_configs(
         by_topic.insert(result.resource_name, result.configs);
     }
     Ok(by_topic)
+}
+
+/// Only the topics with a replica outside an ISR are asked for, because no other has eligible leader replicas.
+async fn eligible_replicas(
+    client: &mut AdminClient,
+    topics: &[MetadataResponseTopic],
+) -> Result<describe::EligibleReplicas, ToolError> {
+    let is_short =
+        |topic: &&MetadataResponseTopic| topic.partitions.iter().any(|it| it.isr_nodes.len() < it.replica_nodes.len());
+    let names = topics.iter().filter(is_short).filter_map(|topic| Some(TopicRequest { name: topic.name.clone()? }));
+    let mut request = DescribeTopicPartitionsRequest { topics: names.collect(), ..Default::default() };
+    let mut found = BTreeMap::new();
+    while !request.topics.is_empty() {
+        let answer = client.call(Target::Any, ANY_VERSION, |_| request.clone(), |_| false).await?;
+        for topic in answer.topics {
+            for partition in topic.partitions {
+                let lists =
+                    [partition.eligible_leader_replicas, partition.last_known_elr].map(Option::unwrap_or_default);
+                found.insert((topic.name.clone().unwrap_or_default(), partition.partition_index), lists);
+            }
+        }
+        let Some(next) = answer.next_cursor else { break };
+        request.topics.retain(|topic| topic.name >= next.topic_name);
+        request.cursor = Some(Cursor { topic_name: next.topic_name, partition_index: next.partition_index });
+    }
+    Ok(found)
 }
 
 /// Reassignments under way. A cluster that cannot be asked has none to show.

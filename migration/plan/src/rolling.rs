@@ -185,9 +185,18 @@ impl Program {
     }
 
     fn is_too_old(&self) -> bool {
+        self.is_kedge_before(OLDEST_UPGRADABLE)
+    }
+
+    /// Whether it is a version of Kedge that has only the feature levels of Kafka 3.9.
+    pub fn lacks_levels_of_kafka_4(&self) -> bool {
+        self.is_kedge_before((0, 3))
+    }
+
+    fn is_kedge_before(&self, release: (u32, u32)) -> bool {
         let Program::Kedge(version) = self else { return false };
         let mut numbers = version.split('.').map(str::parse::<u32>);
-        matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < OLDEST_UPGRADABLE)
+        matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < release)
     }
 }
 

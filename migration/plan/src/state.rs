@@ -88,7 +88,7 @@ pub struct ClusterStatus {
     pub released_voter: Option<BrokerId>,
     /// The quorum's history has a finalization, which may have been undone.
     pub was_finalized: bool,
-    /// Kedge cannot run at the cluster's feature levels.
+    /// The program before Apache Kafka 4 cannot run at the cluster's feature levels.
     pub has_new_features: bool,
 }
 

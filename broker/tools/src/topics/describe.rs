@@ -1,5 +1,7 @@
 //! The lines of `--describe`. Pure.
 
+use std::collections::BTreeMap;
+
 use kedge_protocol::{
     Uuid,
     messages::{
@@ -14,14 +16,17 @@ use super::{Reassignments, Report};
 /// The source of a config value that nobody set (Kafka's `ConfigSource`).
 const DEFAULT_CONFIG_SOURCE: i8 = 5;
 
+/// The eligible leader replicas and the last known ones, by topic and partition. A partition that has none may be missing.
+pub(super) type EligibleReplicas = BTreeMap<(String, i32), [Vec<i32>; 2]>;
+
 /// What a description is seen through.
 pub(super) struct View<'a> {
     pub(super) report: Report,
     /// Ids of live brokers.
     pub(super) live: &'a [i32],
     pub(super) reassignments: &'a Reassignments,
-    /// What stands for eligible leader replicas.
-    pub(super) elr: &'a str,
+    /// None if the cluster does not report eligible leader replicas.
+    pub(super) elr: Option<&'a EligibleReplicas>,
 }
 
 /// A topic and its configs.
@@ -118,13 +123,17 @@ impl Description<'_> {
             let (adding, removing) = (joined(&moving.adding_replicas), joined(&moving.removing_replicas));
             format!("\tAdding Replicas: {adding}\tRemoving Replicas: {removing}")
         });
+        let [elr, last_known] = match view.elr.map(|all| all.get(&(self.name().to_owned(), partition.partition_index)))
+        {
+            None => ["N/A"; 2].map(str::to_owned),
+            Some(lists) => lists.map(|lists| lists.each_ref().map(|list| joined(list))).unwrap_or_default(),
+        };
         format!(
-            "\tTopic: {}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: {elr}\tLastKnownElr: {elr}\n",
+            "\tTopic: {}\tPartition: {}\tLeader: {leader}\tReplicas: {}\tIsr: {}{moving}\tElr: {elr}\tLastKnownElr: {last_known}\n",
             self.name(),
             partition.partition_index,
             joined(&partition.replica_nodes),
             joined(&partition.isr_nodes),
-            elr = view.elr,
         )
     }
 }

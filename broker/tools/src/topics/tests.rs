@@ -131,7 +131,7 @@ fn a_description_has_kafkas_lines() {
     };
     let reassignments = Reassignments::from([(("orders".to_owned(), 2), moving)]);
     let described = |report: Report| {
-        let view = View { report, live: &[1, 2, 3], reassignments: &reassignments, elr: "N/A" };
+        let view = View { report, live: &[1, 2, 3], reassignments: &reassignments, elr: None };
         Description { topic: &topic, configs: &configs }.text(&view).replace('\t', "→")
     };
     let every = [
@@ -146,7 +146,7 @@ fn a_description_has_kafkas_lines() {
     insta::assert_snapshot!(text.concat());
 
     let view =
-        View { report: Report::default(), live: &[1, 2, 3], reassignments: &Reassignments::default(), elr: "N/A" };
+        View { report: Report::default(), live: &[1, 2, 3], reassignments: &Reassignments::default(), elr: None };
     let of_2_0 = zookeeper::described(&Description { topic: &topic, configs: &configs }, &view);
     let mut lines = of_2_0.lines();
     assert_eq!(

@@ -33,7 +33,7 @@ fn their_options_work() {
     };
     create_on_brokers(&bootstrap, "orders", &[1, 2], &[]);
 
-    wait_for("the registration of every controller", || features("upgrade --dry-run --metadata 3.9").success().is_ok());
+    wait_for("the registration of every controller", || features("upgrade --dry-run --metadata 4.4").success().is_ok());
     features("downgrade --feature group.version=0").success().unwrap();
     wait_for("the lower level", || !has_group_version());
     expect(
@@ -42,8 +42,8 @@ fn their_options_work() {
         "7 out of 7 operation(s) failed",
     );
     assert!(!has_group_version());
-    let refused = features("upgrade --feature eligible.leader.replicas.version=1");
-    assert!(refused.stderr.contains("No feature was upgraded") && refused.stdout.is_empty(), "{}", refused.stdout);
+    let refused = features("upgrade --feature share.version=1");
+    assert!(refused.stdout.contains("kedge features upgrade --release-version 4.4"), "{}", refused.stdout);
     expect("FeatureCommand", "--bootstrap-server SERVERS upgrade --feature group.version=1", "was upgraded to 1");
     wait_for("the higher level", has_group_version);
 

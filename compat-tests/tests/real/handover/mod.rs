@@ -7,3 +7,5 @@ mod kraft_observer;
 mod long_changing_voters;
 #[cfg(feature = "long")]
 mod long_converted_files;
+#[cfg(feature = "long")]
+mod long_kafka_4_levels;

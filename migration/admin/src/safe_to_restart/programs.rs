@@ -5,8 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use kedge_collector::link::Link;
 use kedge_metadata_state::{
-    BrokerId,
-    metadata_version::{DYNAMIC_KRAFT_VERSION, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
+    BrokerId, MetadataVersion,
+    metadata_version::{
+        DYNAMIC_KRAFT_VERSION, GROUP_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE,
+        supported_features,
+    },
 };
 use kedge_metadata_store::handover::VoterMode;
 use kedge_net::connector::SharedConnector;
@@ -14,13 +17,26 @@ use kedge_net::connector::SharedConnector;
 use super::verdict::Program;
 use crate::voter::{Answer, VOTER_LIMIT, error::IdentifyError, identify};
 
-/// Whether the finalized features, as the node at `address` reports them, prove that all voters run the same program. None if it
-/// does not answer, or does not know them yet.
-pub async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
+/// The finalized features and their levels, as the node at `address` reports them. None if it does not answer, or does not know them
+/// yet.
+pub async fn finalized_levels(connector: &SharedConnector, address: &str) -> Option<BTreeMap<String, i16>> {
     let link = Link::open(connector, address, VOTER_LIMIT).await.ok()?;
-    let features = &link.served().finalized_features;
-    let are_known = features.iter().any(|feature| feature.name == METADATA_VERSION_FEATURE);
-    are_known.then(|| features.iter().any(|feature| excludes_handover(&feature.name, feature.max_version_level)))
+    let levels = link.served().finalized_features.iter().map(|it| (it.name.clone(), it.max_version_level));
+    Some(BTreeMap::from_iter(levels)).filter(|levels| levels.contains_key(METADATA_VERSION_FEATURE))
+}
+
+/// Whether the [`finalized_levels`] prove that all voters run the same program.
+pub async fn is_handover_impossible(connector: &SharedConnector, address: &str) -> Option<bool> {
+    Some(finalized_levels(connector, address).await?.iter().any(|(feature, level)| excludes_handover(feature, *level)))
+}
+
+/// Whether only Apache Kafka 4, and Kedge from 0.3.0 on, can run at this level.
+pub fn is_of_kafka_4(feature: &str, level: i16) -> bool {
+    match feature {
+        METADATA_VERSION_FEATURE => level > MetadataVersion::KAFKA_3_9.feature_level(),
+        GROUP_VERSION_FEATURE | KRAFT_VERSION_FEATURE => level > 1,
+        _ => level > 0,
+    }
 }
 
 /// Kedge does not run at a level that it does not support, and does not hand a dynamic quorum over.
@@ -70,5 +86,12 @@ mod tests {
         assert_eq!([0, 1].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
         assert_eq!([0, 1].map(|level| excludes_handover("share.version", level)), [false, true]);
         assert!(!excludes_handover("group.version", 1));
+    }
+
+    #[test]
+    fn the_levels_of_kafka_4_are_those_beyond_0_2_0() {
+        let levels =
+            [("metadata.version", 21), ("group.version", 1), ("metadata.version", 22), ("transaction.version", 1)];
+        assert_eq!(levels.map(|(feature, level)| is_of_kafka_4(feature, level)), [false, false, true, true]);
     }
 }

@@ -13,7 +13,7 @@ use kedge_admin::{
     quorum::Quorum,
     safe_to_restart::{
         self,
-        programs::is_handover_impossible,
+        programs::{excludes_handover, finalized_levels, is_of_kafka_4},
         verdict::{Facts, Partition},
     },
 };
@@ -33,7 +33,13 @@ use kedge_migration::{
     node_api::MigrationStatus,
     state::MigrationState,
 };
-use kedge_plan::{procedure::Procedure, state::ClusterStatus, steps::Phase, upgrade::ZooKeeperVersion, world::Failure};
+use kedge_plan::{
+    procedure::Procedure,
+    state::ClusterStatus,
+    steps::{Phase, StepName},
+    upgrade::ZooKeeperVersion,
+    world::Failure,
+};
 
 use super::{failed, topology};
 
@@ -125,13 +131,21 @@ impl<'a> Cluster<'a> {
             None if matches!(voters.take(), Ok(Plan::Send { .. })) => Ok(handed_over),
             None => Err(self.not_yet("the quorum has no leader")),
             Some(Leader::ApacheKafka(id)) => {
-                let has_new_features = is_handover_impossible(&self.places.logins.controllers, &quorum.addresses[&id])
-                    .await
-                    .ok_or_else(|| self.not_yet("the active controller has not reported its feature levels"))?;
+                let has_new_features = self.has_new_features(&quorum.addresses[&id]).await?;
                 Ok(ClusterStatus { active_controller: Some(id), has_new_features, ..handed_over })
             }
             Some(Leader::Kedge(_)) => self.status_under_kedge(&voters).await,
         }
+    }
+
+    /// Whether the program that the nodes ran before Apache Kafka 4 cannot run at the levels that this controller reports.
+    async fn has_new_features(&self, address: &str) -> Result<bool, Failure> {
+        let levels = finalized_levels(&self.places.logins.controllers, address).await;
+        let levels = levels.ok_or_else(|| self.not_yet("the active controller has not reported its feature levels"))?;
+        let was_apache_3 = self.procedure.steps.iter().any(|step| step.name == StepName::FirstKafka4);
+        Ok(levels
+            .iter()
+            .any(|(name, level)| excludes_handover(name, *level) || (was_apache_3 && is_of_kafka_4(name, *level))))
     }
 
     pub(super) async fn migration_status(&self) -> Result<MigrationStatus, Failure> {

@@ -7,7 +7,12 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_admin::places::Places;
+use futures_util::future::join_all;
+use kedge_admin::{
+    places::Places,
+    safe_to_restart::programs::{finalized_levels, is_of_kafka_4},
+};
+use kedge_client::tool::block_on;
 use kedge_config::{Effect, effect};
 use kedge_files::names::run::APACHE_4_FILE;
 use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
@@ -48,12 +53,31 @@ pub fn rolling_procedure(settings: &Settings, change: &Change, cluster_id: Optio
     let places = Places::read(None, &logins(&settings.logins, &settings.plan_dir, &surveyed)).map_err(failed)?;
     let survey = survey(settings, &surveyed)?;
     match rolling::choose(change, settings.options.direction, &survey).map_err(failed)? {
-        Choice::Continue(procedure) => Ok(directory.on_this_machine(*procedure)),
+        Choice::Continue(procedure) => {
+            if settings.options.direction == Direction::Back && *change == Change::Upgrade {
+                check_downgrade(&places, &procedure)?;
+            }
+            Ok(directory.on_this_machine(*procedure))
+        }
         Choice::Begin(number) => {
             let timeout = settings.options.timeout.min(SURVEY_TIMEOUT);
             let cluster = topology::read(places, &Addresses::of_directory(&directory), &surveyed, timeout)?;
             rolling::procedure(surveyed, (number, random_uuid().to_string()), &survey, cluster).map_err(failed)
         }
+    }
+}
+
+/// Refuses to return to a version that cannot run at the cluster's feature levels. If no voter answers, the way back stays open,
+/// because it may be what brings them back. Such a version does not start on those levels.
+fn check_downgrade(places: &Places, upgrade: &Procedure) -> Result<(), Failure> {
+    let mut former = upgrade.rolling.iter().flat_map(|rolling| rolling.programs.values());
+    let Some(program) = former.find(|program| program.lacks_levels_of_kafka_4()) else { return Ok(()) };
+    let addresses = upgrade.nodes.values().filter_map(|node| node.voter_address.as_deref());
+    let answers = addresses.map(|address| finalized_levels(&places.logins.controllers, address));
+    let answers = block_on(async { Ok(join_all(answers).await) }).map_err(failed)?;
+    match answers.into_iter().flatten().flatten().find(|(name, level)| is_of_kafka_4(name, *level)) {
+        Some((name, level)) => Err(failed(format!("{program} cannot run, because {name} has been raised to {level}."))),
+        None => Ok(()),
     }
 }
 

@@ -4,7 +4,6 @@
 
 use kedge_admin::{
     places::ZOOKEEPER_TIMEOUT,
-    safe_to_restart::programs::is_handover_impossible,
     voter::{apache_leader, has_controller},
 };
 use kedge_inspect::tree::{self, QuorumHold};
@@ -17,9 +16,7 @@ impl Cluster<'_> {
         let connector = &self.places.logins.controllers;
         let leader = if has_quorum { apache_leader(connector, &self.places.controllers).await } else { None };
         if let Some(leader) = leader.as_ref().filter(|leader| !leader.is_migrating) {
-            let has_new_features = is_handover_impossible(connector, &leader.address)
-                .await
-                .ok_or_else(|| self.not_yet("the active controller has not reported its feature levels"))?;
+            let has_new_features = self.has_new_features(&leader.address).await?;
             let active_controller = Some(leader.node_id);
             return Ok(ClusterStatus {
                 phase: Phase::Final,

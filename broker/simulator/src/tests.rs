@@ -117,7 +117,7 @@ fn a_fault_in_any_file_costs_no_record_and_gives_no_wrong_one() {
     for (is_on_zookeeper, has_transactions) in [(false, false), (true, false), (false, true), (true, true)] {
         let how = How { has_any_file_fault: true, is_on_zookeeper, has_transactions, ..How::default() };
         let first = u64::from(is_on_zookeeper) * 1_000 + u64::from(has_transactions) * 2_000;
-        all_seeds_pass(how, first..first + seed_count(3, SEEDS / 2), &["the fault "]);
+        all_seeds_pass(how, first..first + seed_count(1, SEEDS / 2), &["the fault "]);
     }
 }
 

@@ -87,7 +87,7 @@ mod tests {
     fn each_api_has_its_line() {
         let text = described([(0, (3, 99)), (1, (0, 5)), (3, (90, 91)), (18, (0, 0)), (500, (1, 2))].into_iter());
         for line in [
-            "(\n\tProduce(0): 3 to 99 [usable: 11],\n\tFetch(1): 0 to 5 [usable: 5],\n\tListOffsets(2): UNSUPPORTED,\n",
+            "(\n\tProduce(0): 3 to 99 [usable: 13],\n\tFetch(1): 0 to 5 [usable: 5],\n\tListOffsets(2): UNSUPPORTED,\n",
             "\tMetadata(3): 90 to 91 [unusable: node too new],\n",
             "\tApiVersions(18): 0 [usable: 0],\n",
             "\tShareGroupHeartbeat(76): UNSUPPORTED,\n",

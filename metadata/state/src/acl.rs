@@ -110,9 +110,16 @@ words! {
 
 /// The cluster's name as a resource.
 pub const CLUSTER_NAME: &str = "kafka-cluster";
-/// The addresses that the host of an ACL names in CIDR notation, such as `10.0.0.0/8`.
+
+/// The addresses that the host of an ACL names in CIDR notation, such as `10.0.0.0/8`. Like Kafka, it reads `010` as ten.
 pub fn host_range(host: &str) -> Option<IpNet> {
-    host.parse().ok()
+    let (address, prefix) = host.split_once('/')?;
+    let octets: Option<Vec<u8>> = address.split('.').map(|octet| octet.parse().ok()).collect();
+    let address = match octets.as_deref() {
+        Some(&[a, b, c, d]) => [a, b, c, d].into(),
+        _ => address.parse().ok()?,
+    };
+    IpNet::new(address, prefix.parse().ok()?).ok()
 }
 
 /// Any name, any host, any user.

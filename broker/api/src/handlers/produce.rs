@@ -16,7 +16,7 @@ use kedge_coordinator::{
     machine::{Producer, TransactionVersion},
     transactions::Offered,
 };
-use kedge_metadata_state::{Image, TopicId, TopicIdPartition, image::TopicImage};
+use kedge_metadata_state::{Authority, Image, TopicId, TopicIdPartition, image::TopicImage};
 use kedge_net::{
     blocking::may_block,
     context::{Operation, RequestContext, Resource},
@@ -65,7 +65,8 @@ pub(crate) async fn handle(
     let timeout = Duration::from_millis(request.timeout_ms.max(0) as u64);
     let refused = refusal(&context, &request);
     let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
-    if is_by_id && request.topic_data.iter().any(|topic| topic.topic_id == TopicId::ZERO) {
+    let is_on_zookeeper = image.dialect.authority != Authority::KRaft;
+    if is_by_id && is_on_zookeeper && request.topic_data.iter().any(|topic| topic.topic_id == TopicId::ZERO) {
         // The cluster has returned to brokers without topic IDs. On a new connection, the client chooses an older version.
         return Progress::Done(Answer::Close("a Produce request of version 13 has no topic ID".to_owned()));
     }

@@ -172,13 +172,13 @@ fn old_topic(partitions: i32, replicas: &[i32], isr: &[i32], leader: i32) -> Vec
 
 /// A quorum in this state; the log holds a topic of an earlier attempt, led by broker 1.
 async fn world(state: ZkMigrationState) -> World {
-    world_of(Dialect::kraft(MetadataVersion::LATEST), state, old_topic(1, &[1, 2], &[1, 2], 1)).await
+    world_of(Dialect::kraft(MetadataVersion::KAFKA_3_9), state, old_topic(1, &[1, 2], &[1, 2], 1)).await
 }
 
 async fn world_of(dialect: Dialect, state: ZkMigrationState, records: Vec<MetadataRecord>) -> World {
     let mut image = Image::from_records(dialect, batch(records)).expect("the records fit");
     image.features.zk_migration_state = state;
-    image.features.metadata_version = Some(MetadataVersion::LATEST);
+    image.features.metadata_version = Some(MetadataVersion::KAFKA_3_9);
     let (log, heard) = (FakeLog::new(image), Arc::new(RecordingListener::default()));
     let clock = Arc::new(ManualClock::new(1_000_000));
     let mut settings = Settings::for_cluster("c", 100);
@@ -431,7 +431,7 @@ async fn world_with(dialect: Dialect, broker_ids: &[i32], topic: Vec<MetadataRec
 #[tokio::test(start_paused = true)]
 async fn leaderships_return_in_one_go_however_many_they_are() {
     let world =
-        world_with(Dialect::kraft(MetadataVersion::LATEST), &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 2)).await;
+        world_with(Dialect::kraft(MetadataVersion::KAFKA_3_9), &[1, 2], old_topic(2_500, &[1, 2], &[1, 2], 2)).await;
     tokio::time::sleep(Duration::from_secs(6)).await;
     let image = world.image();
     let astray = image.topics.get("old").unwrap().partitions.values().filter(|partition| partition.leader != 1);
@@ -461,7 +461,7 @@ async fn the_first_leaders_are_announced_before_the_last_are_written() {
 /// Broker 2, alone in the ISR, is gone for good; an operator lets broker 1 lead with what it has.
 #[tokio::test(start_paused = true)]
 async fn a_partition_without_a_leader_is_rescued_once_its_topic_allows_it() {
-    let quorum = Dialect::kraft(MetadataVersion::LATEST);
+    let quorum = Dialect::kraft(MetadataVersion::KAFKA_3_9);
     for dialect in [quorum, Dialect::ZOOKEEPER] {
         let world = world_with(dialect, &[1], old_topic(1, &[2, 1], &[2], -1)).await;
         let leader = || world.image().topics.get("old").unwrap().partitions[&0].leader;
@@ -552,7 +552,7 @@ async fn a_copy_that_breaks_off_ends_the_term_before_it_is_answered() {
 /// has to complete the reassignment by itself.
 #[tokio::test(start_paused = true)]
 async fn a_reassignment_does_not_hang_at_its_end() {
-    for dialect in [Dialect::kraft(MetadataVersion::LATEST), Dialect::ZOOKEEPER] {
+    for dialect in [Dialect::kraft(MetadataVersion::KAFKA_3_9), Dialect::ZOOKEEPER] {
         let moving = |removed: i32| {
             MetadataRecord::PartitionChange(PartitionChangeRecord {
                 topic_id: TopicId::from_bytes([7; 16]),
@@ -640,7 +640,8 @@ async fn a_step_of_the_wall_clock_neither_ends_a_session_nor_prolongs_it() {
 #[tokio::test(start_paused = true)]
 async fn a_change_without_records_is_acknowledged_only_if_the_quorum_still_commits() {
     use kedge_controller::Decision;
-    let world = world_with(Dialect::kraft(MetadataVersion::LATEST), &[1, 2], old_topic(1, &[1, 2], &[1, 2], 1)).await;
+    let world =
+        world_with(Dialect::kraft(MetadataVersion::KAFKA_3_9), &[1, 2], old_topic(1, &[1, 2], &[1, 2], 1)).await;
     assert_eq!(world.handle.change(|_| Decision::unchanged(())).await, Ok(()));
     let next = world.log.entries().len();
     world.log.state.lock().fail_at_entry = Some(next);

@@ -196,7 +196,8 @@ fn metadata_version_moves_when_every_node_supports_it() {
     cluster.quietly(|context, _| register_controller(context, &registration(20)));
     refused(update(&mut cluster, 21, Upgrade), "controller 3000 supports levels 17 to 20");
     cluster.quietly(|context, _| register_controller(context, &registration(21)));
-    refused(update(&mut cluster, 22, Upgrade), "controller 0 supports levels 17 to 21");
+    refused(update(&mut cluster, 22, Upgrade), "broker 1 supports levels 1 to 21");
+    refused(update(&mut cluster, 34, Upgrade), "controller 0 supports levels 17 to 33");
     refused(update(&mut cluster, 17, Upgrade), "does not allow a downgrade");
     refused(update(&mut cluster, 21, UnsafeDowngrade), "is not a downgrade");
     cluster.image.features.zk_migration_state = ZkMigrationState::Migration;

@@ -105,8 +105,8 @@ fn records() -> Vec<(ApiKey, Sample)> {
         acks: -1,
         topic_data: vec![produce_request::TopicProduceData {
             name: orders(),
+            topic_id: ORDERS,
             partition_data: vec![produce_request::PartitionProduceData { records, ..Default::default() }],
-            ..Default::default()
         }],
         ..Default::default()
     };
@@ -316,6 +316,7 @@ fn administration() -> Vec<(ApiKey, Sample)> {
         one(AlterPartitionReassignmentsRequest::default()),
         one(ListPartitionReassignmentsRequest::default()),
         one(UnregisterBrokerRequest { broker_id: 2 }),
+        one(kedge_protocol::messages::UnregisterControllerRequest::default()),
         one(DescribeQuorumRequest::default()),
         one(UpdateFeaturesRequest::default()),
         one(AddRaftVoterRequest::default()),

@@ -172,9 +172,18 @@ async fn features_change_together_or_not_at_all() {
     for apis in [&node.apis, &*node.controller_apis] {
         let response = ask(apis, RequestContext::for_test(ApiKey::UPDATE_FEATURES, 2), &request(1)).await.unwrap();
         assert_eq!(ErrorCode(response.error_code), ErrorCode::INVALID_UPDATE_VERSION);
-        assert!(response.error_message.unwrap().contains("move every node to Apache Kafka 4"));
+        assert!(response.error_message.unwrap().contains("the controller does not support this feature"));
     }
     assert!(node.image().features.has_group_version());
     assert_eq!(node.ask(2, &request(0)).await.unwrap().error_code, 0);
     assert!(!node.image().features.has_group_version());
+}
+
+#[tokio::test]
+async fn a_producer_without_a_topic_id_is_disconnected_only_if_it_will_then_choose_an_older_version() {
+    let topic = produce_request::TopicProduceData { partition_data: vec![Default::default()], ..Default::default() };
+    let request = ProduceRequest { acks: -1, topic_data: vec![topic], ..Default::default() };
+    assert!(TestNode::start(Dialect::ZOOKEEPER).await.ask(13, &request).await.is_none());
+    let response = TestNode::kraft().await.ask(13, &request).await.unwrap();
+    assert_eq!(ErrorCode(response.responses[0].partition_responses[0].error_code), ErrorCode::UNKNOWN_TOPIC_ID);
 }

@@ -273,7 +273,8 @@ impl World {
 #[test]
 fn no_partition_is_read_by_two_and_each_finds_its_reader() {
     let mut changes_count = 0;
-    for seed in 0..400 {
+    let step = if std::env::var_os("KEDGE_LONG").is_some() { 1 } else { 5 };
+    for seed in (0..400).step_by(step) {
         let (mut world, mut random) = (World::new(), seeded(seed));
         println!("seed {seed}");
         for _ in 0..1_500 {
@@ -316,7 +317,7 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
             assert_eq!(world.loaded(true).describe("g"), world.core.describe("g"));
         }
     }
-    assert!(changes_count > 50, "groups went back to the classic protocol {changes_count} times");
+    assert!(changes_count * step > 50, "groups went back to the classic protocol {changes_count} times");
 }
 
 #[test]

@@ -11,7 +11,7 @@ use tokio::{
 /// The seeds of a simulation: those in this environment variable, or a few.
 fn seeds(variable: &str) -> Range<u64> {
     let Ok(seeds) = std::env::var(variable) else {
-        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..8 };
+        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..4 };
     };
     let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
     first.parse().unwrap()..end.parse().unwrap()

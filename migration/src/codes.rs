@@ -469,13 +469,12 @@ codes! {
         "On each broker, run kedge handover check --from FILE --write NEW_FILE, and start Apache Kafka with the new \
          file.";
     pub HANDOVER_MIXED_CLUSTER 812 Warn, "Apache Kafka 4 brokers under Kedge controllers",
-        "A Kedge controller rejects the topic configs that are new in Kafka 4, and keeps metadata.version at 21 or \
-         lower.",
-        "No action is needed, unless you need those configs or the features of a higher metadata.version.";
+        "A Kedge controller rejects the topic configs that are new in Kafka 4, and has no share or streams groups.",
+        "No action is needed, unless you need those.";
     pub(crate) HANDOVER_GROUP_VERSION 813 Warn, "a feature that an Apache Kafka 3.9 controller does not support",
-        "The consumer group protocol (KIP-848) is enabled. An Apache Kafka 3.9 controller exits when it reads this \
-         feature level.",
-        "Use Apache Kafka 4.0 or later for the controller.";
+        "Apache Kafka exits when it reads a feature level that it does not support.",
+        "Use Apache Kafka 4.0 or later. A metadata.version above 25 needs 4.1, above 27 4.2, above 29 4.3, and above 30 \
+         4.4.";
     pub HANDOVER_COMBINED_NODES 814 Warn, "brokers that are also voters of a quorum with several voters",
         "Apache Kafka replaces the voter together with the broker, and does not start while Kedge's quorum still \
          needs that voter.",

@@ -101,6 +101,20 @@ impl Bootstrap {
         }
     }
 
+    /// Deletes a file with a higher level than the cluster's, as on a controller that was formatted later. No controller needs it
+    /// any more, and a release of Apache Kafka that does not know the level would not start.
+    pub fn remove_if_newer(metadata_log_dir: &Path, image: &Image) -> io::Result<()> {
+        match (Bootstrap::read(metadata_log_dir), image.features.metadata_version) {
+            (Ok(stored), Some(level)) if stored.metadata_version > level => {
+                match std::fs::remove_file(metadata_log_dir.join(BOOTSTRAP_CHECKPOINT)) {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+                    removed => removed,
+                }
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The snapshot of these records: header, data and footer batch, at leader epoch 0 from offset 0.
     pub fn encode(&self, now_ms: TimestampMs) -> Vec<u8> {
         encode(self, now_ms)
@@ -276,6 +290,20 @@ mod tests {
         assert!(problem(&torn).contains("delete the file, and nothing else"), "{}", problem(&torn));
         torn.truncate(90);
         assert!(problem(&torn).contains("delete the file, and nothing else"), "{}", problem(&torn));
+    }
+
+    #[test]
+    fn only_a_file_above_the_level_of_the_cluster_is_removed() {
+        let dir = tempfile::tempdir().unwrap();
+        let file = dir.path().join(BOOTSTRAP_CHECKPOINT);
+        std::fs::write(&file, Bootstrap::default().encode(5)).unwrap();
+        let mut image = Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::MIN));
+        let older = Some(MetadataVersion::KAFKA_3_9);
+        for (level, is_kept) in [(None, true), (Some(MetadataVersion::LATEST), true), (older, false), (older, false)] {
+            image.features.metadata_version = level;
+            Bootstrap::remove_if_newer(dir.path(), &image).unwrap();
+            assert_eq!(file.exists(), is_kept, "{level:?}");
+        }
     }
 
     #[test]

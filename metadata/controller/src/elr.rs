@@ -23,6 +23,7 @@
 //! the feature is enabled, which can turn the brokers' 2 into 1. A Kedge broker reports the value of its file when it
 //! registers. An upgrade stores the value that all brokers have, and is refused if that is not known ([`enabling`]). A
 //! new cluster gets the highest value among the brokers that join before its first topic ([`raised_minimum`]).
+//! Unlike Kafka, Kedge does not store the default of 1, which would override a value that is later put into the files.
 
 use std::collections::BTreeMap;
 
@@ -156,7 +157,9 @@ pub(crate) fn enabling(image: &Image) -> Result<Vec<MetadataRecord>, String> {
             values.collect::<Vec<_>>().join(", and ")
         ));
     }
-    let common = brokers_by_value.into_keys().next().filter(|common| Some(*common) != cluster_wide);
+    let has_own_values = image.cluster.brokers.keys().any(|id| stored(image, &id.to_string()).is_some());
+    let common =
+        brokers_by_value.into_keys().next().filter(|common| *common != cluster_wide.unwrap_or(1) || has_own_values);
     let own_values = image.configs.by_resource.iter().filter(|(resource, configs)| {
         resource.resource_type == ConfigResourceType::Broker
             && !resource.resource_name.is_empty()
@@ -180,7 +183,9 @@ pub(crate) fn raised_minimum(image: &Image, joining: &BrokerRegistration) -> Opt
     let value = joining.static_min_isr().filter(|_| is_new && image.features.has_elr())?;
     let is_higher = match stored(image, "") {
         Some(present) => value > present,
-        None => image.cluster.brokers.is_empty(),
+        None => {
+            value > 1 && image.cluster.brokers.values().all(|it| it.static_min_isr().is_some_and(|own| own <= value))
+        }
     };
     let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: String::new() };
     is_higher.then(|| DecisionUnit::new(Subject::Config(resource), [config_record("", Some(value))]))

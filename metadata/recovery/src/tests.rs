@@ -175,6 +175,19 @@ fn the_replica_with_all_acknowledged_records_is_the_only_one_in_the_isr() {
 }
 
 #[test]
+fn a_partition_waits_for_its_eligible_replica_and_not_for_a_leader_that_has_crashed() {
+    let mut image = image(&[1]);
+    let before = image.topics.partition(&ORDERS, 0).unwrap().clone();
+    let leaderless = PartitionImage { leader: -1, isr: vec![], elr: vec![2], last_known_elr: vec![1], ..before };
+    image
+        .topics
+        .put_partition(kedge_metadata_state::TopicIdPartition { topic_id: ORDERS, partition_id: 0 }, leaderless);
+    let mut sources = brokers(&image);
+    state(&mut sources[1]).replicas.clear();
+    assert_eq!(orders(&recover(&sources, &[]).unwrap()).isr, [2]);
+}
+
+#[test]
 fn a_running_leader_stays_although_it_has_answered_first() {
     let image = image(&[1, 2, 3]);
     let mut sources = Vec::from_iter((1..=3).map(|id| broker(&image, id, (5, id.into()))));

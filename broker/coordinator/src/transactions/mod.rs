@@ -49,7 +49,7 @@
 //! `NobodyVerifies` and `UnseenIsDeleted`.
 //!
 //! A coordinator that has been replaced may not know it, but it cannot commit a write. Every successful call is
-//! therefore written, even if it changes nothing, and so is a verification that would fence the producer
+//! therefore written, even if it changes nothing, and so is a verification or a call of version 2 that would fence the producer
 //! ([`Call::Confirm`]). From memory alone, it could take the EndTxn of a later transaction for a retry, and report a
 //! commit that never happens.
 //!
@@ -205,6 +205,19 @@ impl TransactionCoordinator {
 
     /// A producer's call: answered when what it changes is on every in-sync replica.
     pub async fn call(&self, transactional_id: &str, call: Call) -> Reply {
+        let is_of_version_2 = matches!(call, Call::Add(_, _, TransactionVersion::V2) | Call::EndEpoch { .. });
+        let reply = self.decide(transactional_id, call).await;
+        // With version 2, one transaction under the next coordinator makes this one's epoch outdated.
+        if is_of_version_2
+            && matches!(reply, Reply::Refused(ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_ID_MAPPING))
+            && let unconfirmed @ Reply::Refused(_) = self.decide(transactional_id, Call::Confirm).await
+        {
+            return unconfirmed;
+        }
+        reply
+    }
+
+    async fn decide(&self, transactional_id: &str, call: Call) -> Reply {
         let shard = self.shard(transactional_id);
         let parked = shard
             .and_then(|shard| shard.park(|core, now_ms, waiter| core.call(now_ms, transactional_id, call, waiter)));

@@ -29,7 +29,7 @@ use tracing::info;
 
 use super::{balance, crash_detectors};
 use crate::{
-    bootstrap::Bootstrap,
+    bootstrap::{BOOTSTRAP_CHECKPOINT, Bootstrap},
     migration::{
         self,
         commits::MigrationCommits,
@@ -60,6 +60,7 @@ pub(crate) struct RunningController {
     listener: RunningListener,
     /// Background tasks, such as the crash detectors and the ACL updates. `stop` aborts them.
     tasks: Vec<JoinHandle<()>>,
+    config: Arc<KafkaConfig>,
 }
 
 /// What the rest of the node sees of its controller.
@@ -96,6 +97,10 @@ impl RunningController {
         self.listener.stop(LISTENER_GRACE).await;
         self.tasks.iter().for_each(JoinHandle::abort);
         self.parts.raft.shutdown().await;
+        let image = self.parts.raft.metadata_log().image();
+        if let Err(error) = Bootstrap::remove_if_newer(&self.config.metadata_log_dir, &image) {
+            tracing::warn!("cannot delete {BOOTSTRAP_CHECKPOINT}, which is no longer needed: {error}");
+        }
     }
 }
 
@@ -203,7 +208,12 @@ pub(crate) async fn start(
         own,
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
-    Ok(RunningController { parts: ControllerParts { raft, handle, answering }, listener, tasks })
+    Ok(RunningController {
+        parts: ControllerParts { raft, handle, answering },
+        listener,
+        config: config.clone(),
+        tasks,
+    })
 }
 
 /// Serves the node API, and passes on the principal and address of each caller.

@@ -72,8 +72,9 @@ fn a_seed_replays_in_zookeeper_mode() {
 
 #[test]
 fn transactions_survive_partitions_and_file_faults() {
-    for is_on_zookeeper in [false, true] {
-        let how = How { has_transactions: true, has_partitions: true, is_on_zookeeper, ..with_file_faults() };
+    for (is_on_zookeeper, has_kafka_4) in [(false, false), (true, false), (false, true)] {
+        let how =
+            How { has_transactions: true, has_partitions: true, is_on_zookeeper, has_kafka_4, ..with_file_faults() };
         all_seeds_pass(how, 0..seed_count(2, SEEDS / 4), &["is committed"]);
     }
 }

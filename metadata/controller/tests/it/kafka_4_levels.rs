@@ -174,14 +174,19 @@ fn an_upgrade_changes_no_brokers_minimum() {
     cluster.set_min_isr("3", Some("2")).unwrap();
     cluster.update(&both, UpgradeType::Upgrade).unwrap();
     assert_eq!(["", "2", "3"].map(|name| cluster.min_isr(name)), [Some("2"), None, None]);
+
+    let mut with_defaults = Cluster::kraft();
+    with_defaults.start_kedge(1, 1);
+    with_defaults.update(&both, UpgradeType::Upgrade).unwrap();
+    assert_eq!(with_defaults.min_isr(""), None);
 }
 
 #[test]
 fn a_new_cluster_gets_the_highest_minimum_of_its_first_brokers() {
     let mut cluster = bootstrapped(|_| {});
-    for (broker_id, in_file, expected) in [(1, 1, "1"), (2, 2, "2"), (3, 1, "2")] {
+    for (broker_id, in_file, expected) in [(1, 1, None), (2, 2, Some("2")), (3, 1, Some("2"))] {
         cluster.start_kedge(broker_id, in_file);
-        assert_eq!(cluster.min_isr(""), Some(expected));
+        assert_eq!(cluster.min_isr(""), expected);
     }
     cluster.create("t", &[&[1]]);
     cluster.start_kedge(4, 3);
@@ -189,7 +194,7 @@ fn a_new_cluster_gets_the_highest_minimum_of_its_first_brokers() {
 
     let mut mixed = bootstrapped(|_| {});
     mixed.start_apache(1);
-    mixed.start_kedge(2, 1);
+    mixed.start_kedge(2, 2);
     assert_eq!(mixed.min_isr(""), None);
 
     let set =

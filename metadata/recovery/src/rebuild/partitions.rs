@@ -198,7 +198,9 @@ impl Election<'_> {
         if has_newer_logs {
             self.add_newer_replicas(&mut after);
         }
-        let last_leader = before.last_leader().or(before.elr.first().copied());
+        // A last known leader that has crashed may lack records that the eligible leader replicas have.
+        let last_leader = before.last_leader().filter(|leader| before.electable().contains(leader));
+        let last_leader = last_leader.or(before.electable().first().copied());
         let Some(elected) = self.most_complete(&after.replicas, last_leader, has_newer_logs) else {
             after.isr = last_leader.into_iter().collect();
             return (after, Outcome::Offline);

@@ -3,11 +3,12 @@
 use kedge_controller_shell::api::admin::Refusable;
 use kedge_protocol::messages::{
     AlterPartitionReassignmentsRequest, DescribeClusterRequest, DescribeGroupsRequest, ListOffsetsRequest,
-    ListTransactionsRequest, OffsetCommitRequest, OffsetFetchRequest, UpdateFeaturesRequest,
+    ListTransactionsRequest, OffsetCommitRequest, OffsetFetchRequest, ProduceRequest, UpdateFeaturesRequest,
     alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic},
     list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic},
     offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic},
     offset_fetch_request::{OffsetFetchRequestGroup, OffsetFetchRequestTopics},
+    produce_request,
     update_features_request::FeatureUpdateKey,
 };
 

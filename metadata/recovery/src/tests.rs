@@ -177,7 +177,7 @@ fn the_replica_with_all_acknowledged_records_is_the_only_one_in_the_isr() {
 #[test]
 fn a_partition_waits_for_its_eligible_replica_and_not_for_a_leader_that_has_crashed() {
     let mut image = image(&[1]);
-    let before = image.topics.partition(&ORDERS, 0).unwrap().clone();
+    let before = PartitionImage::clone(image.topics.partition(&ORDERS, 0).unwrap());
     let leaderless = PartitionImage { leader: -1, isr: vec![], elr: vec![2], last_known_elr: vec![1], ..before };
     image
         .topics

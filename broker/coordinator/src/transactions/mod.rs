@@ -93,7 +93,7 @@ use self::{
 use crate::{
     groups::{GroupCoordinator, partition_of},
     internal_topics::TRANSACTION_STATE_TOPIC,
-    machine::Producer,
+    machine::{Producer, TransactionVersion},
     shard::{Event, Shard, ShardContext, answer},
     shards::Shards,
 };

@@ -105,6 +105,7 @@ impl Kedge {
     pub fn format(site: &TestSite, config: &KafkaConfig, cluster_id: &str, more: &[&str]) {
         let file = config.write().unwrap().display().to_string();
         let format = ["storage", "format", "-t", cluster_id, "-c", &file].into_iter().chain(more.iter().copied());
+        let format = format.chain(site.release_version().into_iter().flat_map(|it| ["--release-version", it]));
         KedgeProcess::run(site, format, SOON).unwrap().success().unwrap();
     }
 

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
@@ -25,6 +25,7 @@ struct Site {
     ports: PortBlock,
     logs: Mutex<BTreeSet<PathBuf>>,
     variables: Mutex<BTreeMap<String, String>>,
+    release_version: OnceLock<&'static str>,
     failed: AtomicBool,
 }
 
@@ -47,8 +48,21 @@ impl TestSite {
             ports,
             logs: Mutex::new(BTreeSet::new()),
             variables: Mutex::default(),
+            release_version: OnceLock::new(),
             failed: AtomicBool::new(false),
         })))
+    }
+
+    /// Has Kedge format this test's nodes with the feature levels of Kafka 3.9, so that older programs can join them.
+    #[must_use]
+    pub fn at_levels_of_kafka_3(self) -> TestSite {
+        self.0.release_version.get_or_init(|| "3.9");
+        self
+    }
+
+    /// The `--release-version` for `kedge storage format`, if it is not the default.
+    pub fn release_version(&self) -> Option<&'static str> {
+        self.0.release_version.get().copied()
     }
 
     /// The test's directory.

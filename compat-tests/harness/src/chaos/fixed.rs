@@ -265,6 +265,9 @@ fn start(nodes: &mut Nodes) -> Checked<()> {
         let address = first.config().bootstrap();
         nodes.commands.cluster_id = setup::cluster_id_of(&address);
     }
+    if nodes.servers.iter().any(|server| matches!(server.setup.program, super::server::Program::Apache(_))) {
+        drop(nodes.commands.site.clone().at_levels_of_kafka_3());
+    }
     let cluster_id = &nodes.commands.cluster_id;
     // All are formatted before one starts, so that none of them waits long for the others.
     nodes.servers.iter().for_each(|server| server.format(cluster_id));

@@ -252,6 +252,7 @@ impl Walk<'_> {
     }
 
     fn through_the_handover(&mut self, site: &TestSite) {
+        let site = &self.with_levels_of_peer(site);
         let cluster = Cluster::start(site, Mode::KRaft, Shape { n_controllers: 3, ..SHAPE }, &properties());
         let mut handover = Handover::of_cluster(cluster, TEST_CLUSTER_ID, self.peer().unwrap());
         let guests = &mut self.arrive(site, &handover.bootstrap());
@@ -265,7 +266,14 @@ impl Walk<'_> {
         self.visit(guests, Phase::TakenBack);
     }
 
+    /// Only the newest Apache Kafka supports the levels that Kedge gives a new cluster.
+    fn with_levels_of_peer(&self, site: &TestSite) -> TestSite {
+        let is_older = self.peer().is_some_and(|peer| peer != ClassPath::Kafka4_4_0);
+        if is_older { site.clone().at_levels_of_kafka_3() } else { site.clone() }
+    }
+
     fn created_in_kraft_mode(&mut self, site: &TestSite) {
+        let site = &self.with_levels_of_peer(site);
         let mut cluster = Cluster::start(site, Mode::KRaft, SHAPE, &properties());
         let bootstrap = cluster.bootstrap();
         let _apache = self.peer().map(|peer| {

@@ -26,7 +26,7 @@ fn wait_until_let_in(site: &TestSite, address: &str) {
 
 #[test]
 fn the_same_heartbeats_get_the_same_answers_and_apache_loads_the_records() {
-    let site = TestSite::new("consumer_groups_calls").unwrap();
+    let site = TestSite::new("consumer_groups_calls").unwrap().at_levels_of_kafka_3();
     let config = (KafkaConfig::kraft_combined(&site, 1).unwrap())
         .with("group.coordinator.rebalance.protocols", "classic,consumer")
         .with("group.consumer.migration.policy", "bidirectional");
@@ -40,7 +40,9 @@ fn the_same_heartbeats_get_the_same_answers_and_apache_loads_the_records() {
     wait_until_let_in(&site, &node.bootstrap());
     let levels =
         |text: String| text.lines().map(|line| line.split("\tEpoch").next().unwrap().to_owned()).collect::<Vec<_>>();
-    assert_eq!(levels(java("describe")), levels(run_tool(&site, &node.bootstrap(), "features describe")));
+    // The tool of Kafka 3.9 has no name for the highest level.
+    let own = run_tool(&site, &node.bootstrap(), "features describe").replace("4.4-IV2", "UNKNOWN 33");
+    assert_eq!(levels(java("describe")), levels(own));
 
     let [of_apache, of_kedge] = [apache.bootstrap(), node.bootstrap()].map(|bootstrap| {
         run_tool(&site, &bootstrap, "topics --create --topic t --partitions 4");

@@ -57,7 +57,7 @@ fn nothing_is_lost_when_the_node_is_killed_under_load_in_zookeeper_mode() {
 }
 
 fn the_tools_of_apache_39_work(mode: Mode) {
-    let site = TestSite::new(&format!("tools_{mode:?}")).unwrap();
+    let site = TestSite::new(&format!("tools_{mode:?}")).unwrap().at_levels_of_kafka_3();
     let mut cluster = one_node(&site, mode);
     let bootstrap = cluster.bootstrap();
     create_topic(&site, &bootstrap, "orders", 3, 1);

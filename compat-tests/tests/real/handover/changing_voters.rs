@@ -15,7 +15,7 @@ const APACHE: Tool = Tool::Apache(ClassPath::Kafka3_9_2);
 /// The brokers know only the first controller, which is gone at the end.
 #[test]
 fn one_voter_becomes_three_and_five_and_three_under_load_without_its_first_leader() {
-    let site = TestSite::new("changing_voters").unwrap();
+    let site = TestSite::new("changing_voters").unwrap().at_levels_of_kafka_3();
     let mut quorum = DynamicQuorum::new(&site, &[3001, 3002, 3003, 3004, 3005]);
     quorum.start(3001, &["--standalone"]);
     let first = address(&quorum.configs[&3001]);

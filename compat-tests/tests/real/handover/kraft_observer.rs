@@ -16,7 +16,7 @@ const KEDGE: i32 = 2;
 /// The two brokers hold every partition between them: each leads, follows the other, and has alone what was acknowledged by both.
 #[test]
 fn an_apache_39_broker_shares_partitions_with_a_kedge_broker_on_a_kedge_quorum() {
-    let site = TestSite::new("observer").unwrap();
+    let site = TestSite::new("observer").unwrap().at_levels_of_kafka_3();
     let controllers = KafkaConfig::kraft_controllers(&site, &[3001, 3002, 3003]).unwrap();
     let voters = controllers[0].voters().to_owned();
     let mut quorum = Kedge::start_all(&site, controllers.into_iter().map(|it| with_all(it, &controller_properties())));
@@ -60,7 +60,7 @@ fn an_apache_39_broker_shares_partitions_with_a_kedge_broker_on_a_kedge_quorum()
 
 #[test]
 fn a_fresh_apache_39_broker_starts_from_a_kedge_snapshot() {
-    let site = TestSite::new("observer_snapshot").unwrap();
+    let site = TestSite::new("observer_snapshot").unwrap().at_levels_of_kafka_3();
     let controller = KafkaConfig::kraft_controllers(&site, &[3001]).unwrap().remove(0);
     let controller = controller.with("metadata.log.max.record.bytes.between.snapshots", 2_000);
     let voters = controller.voters().to_owned();

@@ -26,7 +26,7 @@ fn apache_features(site: &TestSite, broker: &str, args: &[&str]) {
 /// The brokers keep the first three voters in their files, and none of those is left at the end.
 #[test]
 fn a_static_quorum_is_upgraded_and_each_of_its_voters_is_replaced() {
-    let site = TestSite::new("voters_upgraded").unwrap();
+    let site = TestSite::new("voters_upgraded").unwrap().at_levels_of_kafka_3();
     let mut quorum = DynamicQuorum::new(&site, &[3001, 3002, 3003, 3004, 3005, 3006]);
     let old_ids = [3001, 3002, 3003];
     let voters = old_ids.map(|id| format!("{id}@{}", address(&quorum.configs[&id]))).join(",");
@@ -74,7 +74,7 @@ fn a_static_quorum_is_upgraded_and_each_of_its_voters_is_replaced() {
 
 #[test]
 fn a_dead_voter_is_replaced_and_the_leader_dies_before_the_voters_record() {
-    let site = TestSite::new("voters_dead").unwrap();
+    let site = TestSite::new("voters_dead").unwrap().at_levels_of_kafka_3();
     KedgeProcess::use_crash_points_on_controllers(&site).unwrap();
     let ids = [3001, 3002, 3003];
     let mut quorum = DynamicQuorum::new(&site, &ids);
@@ -131,7 +131,7 @@ fn a_dead_voter_is_replaced_and_the_leader_dies_before_the_voters_record() {
 /// The procedure of docs/controllers.md. The registrations of the removed Kedge controllers stay in the log.
 #[test]
 fn apache_kafka_continues_a_dynamic_quorum_and_removed_voters_do_not_block_its_upgrade() {
-    let site = TestSite::new("voters_to_apache").unwrap();
+    let site = TestSite::new("voters_to_apache").unwrap().at_levels_of_kafka_3();
     let mut quorum = DynamicQuorum::new(&site, &[3001, 3002, 3003]);
     quorum.start(3001, &["--standalone"]);
     for id in [3002, 3003] {

@@ -4,7 +4,7 @@
 use std::fs;
 
 use kedge_harness::{
-    SOON, TEST_CLUSTER_ID,
+    SOON,
     cluster::{broker_properties, with_all},
     handover::Handover,
     load::client_source,
@@ -13,7 +13,7 @@ use kedge_harness::{
     topics::{all_in_sync, create_in_sync, create_on_brokers},
     wait_for,
 };
-use kedge_real_parts::{ClassPath, JavaProgram, JavaTool, KafkaConfig, ManagedProcess, TestSite};
+use kedge_real_parts::{ClassPath, JavaProgram, JavaTool, KafkaConfig, ManagedProcess, TEST_CLUSTER_ID, TestSite};
 
 const CONTROLLER: i32 = 3001;
 const APACHE: ClassPath = ClassPath::Kafka4_4_0;
@@ -122,7 +122,7 @@ fn each_controller_continues_with_what_the_other_has_recorded() {
         produce_lines(&site, &observer, "--topic orders", &format!("{round}\n"));
         cluster.node(first).stop();
         wait_for_state(&format!("Isr: {last} Elr: {first} LastKnownElr: \n"));
-        cluster.node(last).process().kill().unwrap();
+        cluster.node(last).process().kill_hard();
         wait_for_state(&format!("Isr:  Elr: 1,2 LastKnownElr: {last}"));
 
         if round == 0 {

@@ -67,7 +67,7 @@ fn has_config(cluster: &Hooked, id: i32, setting: &str) -> bool {
 
 #[test]
 fn a_single_node_is_reconfigured_and_upgraded_and_goes_back() {
-    let site = TestSite::new("rolling").unwrap();
+    let site = TestSite::new("rolling").unwrap().at_levels_of_kafka_3();
     let cluster =
         start(&site, Vec::new(), vec![KafkaConfig::kraft_combined(&site, 1).unwrap().with("log.retention.hours", 200)]);
     let file = || fs::read_to_string(cluster.path("server 1.properties")).unwrap();
@@ -103,6 +103,9 @@ fn a_single_node_is_reconfigured_and_upgraded_and_goes_back() {
     cluster.rolling("upgrade --accept-downtime", 0, "is complete");
     assert!(!runs_old_version(&cluster, 1));
     assert_eq!(cluster.tool("topics --list").success().unwrap().trim(), "orders");
+    cluster.tool("features upgrade --feature transaction.version=1").success().unwrap();
+    cluster.rolling("upgrade --back --accept-downtime --no-canary", 3, "transaction.version has been raised to 1");
+    cluster.tool("features downgrade --feature transaction.version=0").success().unwrap();
     cluster.rolling("upgrade --back --accept-downtime --no-canary", 0, "is taken back");
     assert!(runs_old_version(&cluster, 1) && has_config(&cluster, 1, "num.io.threads=3"));
 }

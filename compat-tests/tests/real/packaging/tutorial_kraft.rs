@@ -168,7 +168,11 @@ fn on_apache(site: &TestSite, installation: &Installation, file: &str) -> (Vec<S
 }
 
 fn with_config<'a>(args: &[&'a str], config: &'a str) -> Vec<&'a str> {
-    if args.first() == Some(&"format") { [args, &["-c", config]].concat() } else { args.to_vec() }
+    if args.first() == Some(&"format") {
+        [args, &["-c", config, "--release-version", "3.9"]].concat()
+    } else {
+        args.to_vec()
+    }
 }
 
 /// A cluster's id, the format, and the format once more.

@@ -119,7 +119,7 @@ fn on_zookeeper_with_either_as_the_controller() {
 
 #[test]
 fn on_a_quorum_of_kedge() {
-    let site = TestSite::new("secured_mixed_quorum").unwrap();
+    let site = TestSite::new("secured_mixed_quorum").unwrap().at_levels_of_kafka_3();
     let credentials = Credentials::new(&site);
     let secured = secured(&credentials).with("authorizer.class.name", STANDARD_AUTHORIZER);
     let controllers = KafkaConfig::kraft_controllers(&site, &[3001, 3002, 3003]).unwrap();

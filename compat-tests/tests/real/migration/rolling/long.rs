@@ -69,7 +69,7 @@ fn a_migration_returns_to_the_script_of_an_earlier_upgrade() {
 
 #[test]
 fn separate_controllers_and_brokers_survive_a_kill_at_every_event() {
-    let site = TestSite::new("rolling-kills").unwrap();
+    let site = TestSite::new("rolling-kills").unwrap().at_levels_of_kafka_3();
     let shape = Shape { n_zookeeper_servers: 0, n_controllers: 3, n_brokers: 2 };
     let nodes = ClusterBuilder::new(&site, Route::KRaft, shape).configure();
     let voters: Vec<String> = nodes.controllers.iter().map(|it| it.address_of("CONTROLLER")).collect();

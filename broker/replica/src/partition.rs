@@ -114,8 +114,6 @@ enum Role {
         /// By a reassignment that is under way.
         is_added: bool,
         is_in_isr: bool,
-        /// It is the last known leader of a partition that has none.
-        has_led_last: bool,
         catch_up: CatchUp,
     },
 }

@@ -92,7 +92,12 @@ impl Hooked {
     pub fn install_apache(&self, version: ClassPath) {
         install(&self.site, "kafka", version);
         install(&self.site, "kafka 3", ClassPath::Kafka3_9_2);
-        install(&self.site, "kafka 4", ClassPath::Kafka4_4_0);
+        self.install_apache_4(ClassPath::Kafka4_4_0);
+    }
+
+    /// Installs the release that a move or a migration ends on.
+    pub fn install_apache_4(&self, version: ClassPath) {
+        install(&self.site, "kafka 4", version);
     }
 
     /// Gives the hook a broker that is running already. A run can replace it, but cannot go back to its original command.

@@ -260,20 +260,15 @@ impl Election<'_> {
     ///
     /// It was given every committed record. If it may have lost some, it has to compare its log with that of another such replica, so
     /// one has to be running. Otherwise the election would gain nothing, and the last member of the ISR could no longer lead by itself.
-    ///
-    /// A last known leader that has crashed waits for the eligible leader replicas. If the operator has limited that wait, it has to
-    /// wait as a candidate, for which the limit counts.
     fn may_stand(&self, replica: BrokerId) -> bool {
         let eligible = self.partition.eligible_replicas();
         let topic_id = self.comparison.at.topic_id;
         let topic_name = &self.image.topics.by_id[&topic_id].name;
-        let is_former_member = eligible.contains(&replica)
+        self.partition.leader == PartitionImage::NO_LEADER
+            && eligible.contains(&replica)
             && self.image.commits_nothing_alone(topic_name, replica)
             && (self.comparison.sender_log == SenderLog::Complete
-                || eligible.iter().any(|other| *other != replica && self.can_lead(*other)));
-        let begins_timeout = self.partition.last_known_elr == [replica] && self.comparison.timeout_ms != NO_TIMEOUT_MS;
-        self.partition.leader == PartitionImage::NO_LEADER
-            && (is_former_member || begins_timeout)
+                || eligible.iter().any(|other| *other != replica && self.can_lead(*other)))
             && self.can_lead(replica)
             && !is_deletion_queued(self.image, &topic_id)
     }

@@ -235,11 +235,12 @@ impl<'a> PartitionChange<'a> {
         in_order.find(|replica| target.isr.contains(replica) && self.is_acceptable(*replica))
     }
 
-    /// An eligible leader replica if the ISR is empty, or else the last known leader if there is no such replica to wait for.
+    /// An eligible leader replica if the ISR is empty, or else the last known leader.
     ///
-    /// The last known leader has crashed. Kafka counts its election as unclean, which would give up the replicas that are
-    /// down. A Kedge broker does not serve before the logs are compared, just as if it were still the last member of
-    /// the ISR, so its election is clean.
+    /// The last known leader has crashed. Kafka waits for the eligible leader replicas, and without any it counts the
+    /// election as unclean. That applies to an Apache Kafka broker here too. A Kedge broker knows whether it has lost
+    /// records, and then does not serve before the logs are compared. So it is elected at once and cleanly, just as if it
+    /// were still the last member of the ISR.
     fn leader_without_isr(&self) -> Option<(BrokerId, bool)> {
         let PartitionImage { isr, elr, last_known_elr, .. } = self.partition;
         if !self.target.isr.is_empty() || !(isr.is_empty() || self.image.features.has_elr()) {
@@ -251,11 +252,11 @@ impl<'a> PartitionChange<'a> {
         if let Some(leader) = replicas().filter(is_eligible).find(|replica| self.is_acceptable(*replica)) {
             return Some((leader, false));
         }
-        if replicas().filter(is_eligible).any(|replica| !is_declared_lost(self.image, replica)) {
-            return None;
-        }
         let leader = replicas().find(|replica| *last_known_elr == [*replica] && self.is_acceptable(*replica))?;
-        Some((leader, self.image.cluster.brokers.get(&leader).is_some_and(|broker| is_apache_kafka(broker))))
+        let is_apache = self.image.cluster.brokers.get(&leader).is_some_and(|broker| is_apache_kafka(broker));
+        let must_wait =
+            is_apache && replicas().filter(is_eligible).any(|replica| !is_declared_lost(self.image, replica));
+        (!must_wait).then_some((leader, is_apache))
     }
 
     /// The replica that is to lead although no member of the ISR is available.

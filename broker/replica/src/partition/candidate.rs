@@ -149,15 +149,10 @@ impl Partition {
 
     /// Whether this replica stands for election. Only the controller knows whether it was among the last members of the ISR.
     fn stands(&self, state: &State) -> bool {
-        let Role::Follower { leader: PartitionImage::NO_LEADER, is_in_isr: false, has_led_last, .. } = state.role
-        else {
-            return false;
-        };
-        // The operator's timeout counts only while the partition has a candidate.
-        let begins_timeout = has_led_last && self.context.comparison_timeout_ms.is_some();
-        state.min_insync_replicas > 1
+        matches!(state.role, Role::Follower { leader: PartitionImage::NO_LEADER, is_in_isr: false, .. })
+            && state.min_insync_replicas > 1
             && self.context.comparison_timeout_ms != Some(0)
-            && (self.log().completeness() != Completeness::Lost || begins_timeout)
+            && self.log().completeness() != Completeness::Lost
             && !self.log().is_recovering()
     }
 

@@ -52,12 +52,11 @@ impl Partition {
                 candidate.update(image);
                 return RoleChange::Unchanged;
             }
-            Role::Follower { leader, leader_epoch, is_added, is_in_isr, has_led_last, .. }
+            Role::Follower { leader, leader_epoch, is_added, is_in_isr, .. }
                 if image.leader_epoch == *leader_epoch && image.acting_leader() == *leader =>
             {
                 *is_added = image.adding_replicas.contains(&self.context.broker_id);
                 *is_in_isr = image.isr.contains(&self.context.broker_id);
-                *has_led_last = image.last_known_elr == [self.context.broker_id];
                 self.stand_if_eligible(&state);
                 return RoleChange::Unchanged;
             }
@@ -128,7 +127,6 @@ impl Partition {
             leader_epoch: image.leader_epoch,
             is_added: image.adding_replicas.contains(&own_id),
             is_in_isr: image.isr.contains(&own_id),
-            has_led_last: image.last_known_elr == [own_id],
             catch_up: CatchUp::default(),
         };
         self.end_term(state, role);

@@ -131,7 +131,11 @@ fn each_controller_continues_with_what_the_other_has_recorded() {
             cluster.replace_with_kedge(CONTROLLER)
         }
         cluster.node(last).restart();
-        wait_for_state(&format!("Leader: none Replicas: 1,2 Isr:  Elr: {first} LastKnownElr: {last}"));
+        if round == 0 {
+            wait_for_state(&format!("Leader: none Replicas: 1,2 Isr:  Elr: {first} LastKnownElr: {last}"));
+        } else {
+            wait_for_state(&format!("Leader: {last} Replicas: 1,2 Isr: {last} Elr: {first} LastKnownElr: \n"));
+        }
         cluster.node(first).restart();
         all_in_sync(&bootstrap);
     }

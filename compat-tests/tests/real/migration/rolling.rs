@@ -13,6 +13,7 @@ use kedge_harness::{
     Kedge, SOON,
     cluster::{node_id, wait_until_brokers_know_each_other},
     hooked::{Hooked, write_script},
+    tools::run_tool,
     topics::create_in_sync,
     wait_for,
 };
@@ -103,9 +104,9 @@ fn a_single_node_is_reconfigured_and_upgraded_and_goes_back() {
     cluster.rolling("upgrade --accept-downtime", 0, "is complete");
     assert!(!runs_old_version(&cluster, 1));
     assert_eq!(cluster.tool("topics --list").success().unwrap().trim(), "orders");
-    cluster.tool("features upgrade --feature transaction.version=1").success().unwrap();
+    run_tool(&site, &cluster.bootstrap, "features upgrade --feature transaction.version=1");
     cluster.rolling("upgrade --back --accept-downtime --no-canary", 3, "transaction.version has been raised to 1");
-    cluster.tool("features downgrade --feature transaction.version=0").success().unwrap();
+    run_tool(&site, &cluster.bootstrap, "features downgrade --feature transaction.version=0");
     cluster.rolling("upgrade --back --accept-downtime --no-canary", 0, "is taken back");
     assert!(runs_old_version(&cluster, 1) && has_config(&cluster, 1, "num.io.threads=3"));
 }

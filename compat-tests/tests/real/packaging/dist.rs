@@ -101,7 +101,7 @@ fn format(installation: &Installation, config: &str) {
     assert!(id.len() == 22 && !id.starts_with('-'), "{id}");
     let unformatted = installation.run("kafka-server-start.sh", &[config], "");
     assert_eq!(unformatted.0, 1, "{unformatted:?}");
-    let first = installation.run("kafka-storage.sh", &["format", "-t", &id, "-c", config], "");
+    let first = installation.run("kafka-storage.sh", &["format", "-t", &id, "-c", config, "-r", "3.9"], "");
     assert!(first.0 == 0 && first.1.starts_with("Formatting "), "{first:?}");
     let again = installation.run("kafka-storage.sh", &["format", "-t", &id, "-c", config], "");
     assert!(again.0 == 1 && again.2.contains("is already formatted. Use --ignore-formatted"), "{again:?}");

@@ -94,11 +94,20 @@ fn replicas_that_leave_below_the_minimum_are_elected_if_they_stopped_cleanly() {
     cluster.fence(&[1]);
     assert_eq!(cluster.state(), "-1 [] [1, 2] [1]");
     cluster.restart_kedge(3, true);
-    cluster.restart_kedge(1, false);
+    cluster.start_apache(1);
     assert_eq!(cluster.state(), "-1 [] [2] [1]");
     cluster.restart_kedge(2, true);
     assert_eq!(cluster.state(), "2 [2] [] []");
     assert_eq!(cluster.partition("t", 0).last_full_isr(), Some(vec![2, 1]));
+}
+
+#[test]
+fn a_crashed_kedge_leader_becomes_the_candidate_as_it_does_without_the_feature() {
+    let mut cluster = with_topic(2);
+    cluster.fence(&[3, 2, 1]);
+    cluster.restart_kedge(1, false);
+    assert_eq!(cluster.state(), "1 [1] [2] []");
+    assert_eq!(cluster.partition("t", 0).last_full_isr(), Some(vec![1, 2]));
 }
 
 #[test]

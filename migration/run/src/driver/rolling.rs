@@ -15,7 +15,9 @@ use kedge_admin::{
 use kedge_client::tool::block_on;
 use kedge_config::{Effect, effect};
 use kedge_files::names::run::APACHE_4_FILE;
-use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
+use kedge_metadata_state::{
+    BrokerId, MetadataVersion, image::APACHE_RELEASE, metadata_version::METADATA_VERSION_FEATURE,
+};
 use kedge_migration::canary;
 use kedge_net::random::random_uuid;
 use kedge_plan::{
@@ -37,6 +39,7 @@ use super::{
 };
 use crate::{
     directory::Directory,
+    inventory::Service,
     protocol::{SESSION_TIMEOUT, Task, VERSION},
 };
 
@@ -72,13 +75,17 @@ pub fn rolling_procedure(settings: &Settings, change: &Change, cluster_id: Optio
 fn check_downgrade(places: &Places, upgrade: &Procedure) -> Result<(), Failure> {
     let mut former = upgrade.rolling.iter().flat_map(|rolling| rolling.programs.values());
     let Some(program) = former.find(|program| program.lacks_levels_of_kafka_4()) else { return Ok(()) };
-    let addresses = upgrade.nodes.values().filter_map(|node| node.voter_address.as_deref());
-    let answers = addresses.map(|address| finalized_levels(&places.logins.controllers, address));
-    let answers = block_on(async { Ok(join_all(answers).await) }).map_err(failed)?;
-    match answers.into_iter().flatten().flatten().find(|(name, level)| is_of_kafka_4(name, *level)) {
+    let mut levels = block_on(async { Ok(levels_of_voters(places, upgrade).await) }).map_err(failed)?;
+    match levels.find(|(name, level)| is_of_kafka_4(name, *level)) {
         Some((name, level)) => Err(failed(format!("{program} cannot run, because {name} has been raised to {level}."))),
         None => Ok(()),
     }
+}
+
+/// The finalized levels of every voter that answers.
+async fn levels_of_voters(places: &Places, procedure: &Procedure) -> impl Iterator<Item = (String, i16)> + use<> {
+    let answers = procedure.voters().map(|(_, address)| finalized_levels(&places.logins.controllers, address));
+    join_all(answers).await.into_iter().flatten().flatten()
 }
 
 /// A host of a killed run may still be storing that run's operation, and this command has to continue that one.
@@ -118,7 +125,29 @@ impl Driver<'_> {
         let needs_facts = self.procedure.upgrades_apache_3()
             || (self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver);
         let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
+        if facts.is_some() {
+            self.check_release_of_kafka_4(id)?;
+        }
         self.prepare_restart(id, Task::Stage(facts.map(Box::new)))
+    }
+
+    /// Apache Kafka does not start at a `metadata.version` of a later release. A pod does not have that program yet.
+    fn check_release_of_kafka_4(&mut self, id: BrokerId) -> Result<(), Failure> {
+        let levels = self.runtime.block_on(levels_of_voters(&self.cluster.places, self.procedure));
+        let versions = levels.filter(|(name, _)| name == METADATA_VERSION_FEATURE);
+        let version = versions.filter_map(|(_, level)| MetadataVersion::from_level(level)).max();
+        let Some(version) = version.filter(|version| *version > MetadataVersion::KAFKA_3_9) else { return Ok(()) };
+        if matches!(self.hosts.assignments()[&id].host.service, Service::Pod) {
+            return Ok(());
+        }
+        let release = self.task(id, Task::ReadVersion)?;
+        match MetadataVersion::from_release(&release).is_some_and(|highest| highest < version) {
+            true => Err(failed(format!(
+                "Apache Kafka {release} on {} cannot run at the cluster's metadata.version, {version}. Install a later release.",
+                self.procedure.node_name(id)
+            ))),
+            false => Ok(()),
+        }
     }
 
     /// The hosts check only the files, and Kedge reads its listeners' settings nowhere else.

@@ -110,3 +110,22 @@ fn separate_controllers_and_brokers_survive_a_kill_at_every_event() {
     load.wait_for_more(20, SOON);
     assert_eq!(load.stop_and_judge(SOON).faults, []);
 }
+
+#[test]
+fn a_new_cluster_moves_only_to_a_release_that_has_its_levels() {
+    let site = TestSite::new("rolling-levels").unwrap();
+    let cluster = start(&site, Vec::new(), vec![KafkaConfig::kraft_combined(&site, 1).unwrap()]);
+    install_new_version(&cluster);
+    cluster.rolling("upgrade --accept-downtime --no-canary", 0, "is complete");
+    let flags = "--accept-downtime --no-canary";
+    cluster.install_apache_4(ClassPath::Kafka4_0_2);
+    cluster.rolling(&format!("move --to apache-4 {flags}"), 1, "Install a later release");
+    assert_eq!(cluster.starts(1), 1);
+
+    fs::remove_dir_all(cluster.path("kafka 4")).unwrap();
+    cluster.install_apache_4(ClassPath::Kafka4_4_0);
+    cluster.rolling(&format!("move --to apache-4 {flags}"), 0, "");
+    cluster.assert_on_apache_4();
+    cluster.rolling(&format!("move --to kedge {flags}"), 0, "is complete");
+    assert_eq!(cluster.tool("topics --list").success().unwrap().trim(), "orders");
+}

@@ -1,7 +1,7 @@
 //! Explores every short history of a partition with eligible leader replicas, whose brokers stop, crash and return. One of them
 //! loses the end of its log. Every change of the metadata is a real decision of the controller.
 //!
-//! A leader that serves must have every committed record, and so must each eligible leader replica. If all brokers run, the
+//! A leader that serves must have every committed record, and so must each eligible leader replica that can be elected. If all brokers run, the
 //! partition must have a leader.
 
 use std::collections::BTreeSet;
@@ -82,7 +82,9 @@ impl State {
     fn is_safe(&self) -> bool {
         let PartitionImage { leader, elr, leader_recovery_state, .. } = self.partition();
         let has_all = |replica: &BrokerId| self.log(*replica).starts_with(&self.replicas.committed);
-        elr.iter().all(has_all)
+        // A candidate that stops before its comparison. Its next registration removes it.
+        let will_be_removed = |id: &BrokerId| self.replicas.is_in_doubt[*id as usize] && !self.running().contains(id);
+        elr.iter().all(|replica| has_all(replica) || will_be_removed(replica))
             && (!self.replicas.is_serving || has_all(leader))
             && *leader_recovery_state == LeaderRecoveryState::Recovered
             && (*leader >= 0 || self.running().len() < REPLICAS.len())

@@ -72,7 +72,7 @@ fn the_same_requests_get_the_same_answers_and_tools_print_the_same() {
 
 #[test]
 fn consoles_get_the_same_answers() {
-    let site = TestSite::new("applications_consoles").unwrap();
+    let site = TestSite::new("applications_consoles").unwrap().at_levels_of_kafka_3();
     let (apache, node) = both(&site);
     let program = JavaProgram::compile(&site, &client_source("Consoles.java")).unwrap();
     let [of_apache, of_kedge] = [apache.bootstrap(), node.bootstrap()]

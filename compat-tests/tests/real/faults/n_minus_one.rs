@@ -51,7 +51,7 @@ fn in_final() {
 }
 
 fn on_kedge(mode: Mode) {
-    let site = TestSite::new(&format!("n_minus_one_{mode:?}")).unwrap();
+    let site = TestSite::new(&format!("n_minus_one_{mode:?}")).unwrap().at_levels_of_kafka_3();
     let shape = Shape { n_zookeeper_servers: 1, n_controllers: 1, n_brokers: 3 };
     let mut cluster = Cluster::start(&site, mode, shape, &Properties::new().with("min.insync.replicas", 1));
     // In one mode, the broker's counter is also compared with strace.

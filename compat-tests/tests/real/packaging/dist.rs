@@ -317,8 +317,7 @@ fn queries(site: &TestSite, installation: &Installation, differences: &mut Diffe
         let args: Vec<&str> = ["--bootstrap-server", &bootstrap].into_iter().chain(line.split_whitespace()).collect();
         let (code, ours, _) = installation.run(script, &args, "");
         let mut java = installation::outcome(JavaTool::new(site, class).args(args));
-        // Kedge's tools know version 1 of ListConfigResources, and those of Kafka 3.9 do not.
-        java.1 = java.1.replace("(74): 0 to 1 [usable: 0]", "(74): 0 to 1 [usable: 1]");
+        java.1 = java.1.split_inclusive('\n').map(with_versions_of_kafka_4).collect();
         differences.note(&format!("{script} {line}"), &(code, ours), &java);
     }
     let cluster = installation.run("kafka-cluster.sh", &["cluster-id", "--bootstrap-server", &bootstrap], "");
@@ -370,4 +369,15 @@ fn both_units_are_good_and_systemd_hears_when_the_node_serves() {
     format(&installation, &config);
     let heard = installation.run_as_systemd_would(&config, SOON);
     assert_eq!(heard, ["READY=1", "STOPPING=1"]);
+}
+
+/// Kedge's tools can use every request version of its broker. Those of Kafka 3.9 do not know the later ones.
+fn with_versions_of_kafka_4(line: &str) -> String {
+    match line.split_once(" [usable: ") {
+        Some((offered, rest)) => {
+            let highest = offered.rsplit(' ').next().unwrap();
+            format!("{offered} [usable: {highest}{}", rest.trim_start_matches(char::is_numeric))
+        }
+        None => line.replace("UNKNOWN(94): 0", "UnregisterController(94): 0 [usable: 0]"),
+    }
 }

@@ -84,14 +84,8 @@ fn ends_on_apache_kafka(version: ClassPath, release: &str) {
     journey.assert_healthy();
 
     let id = journey.handover.followers_first("apache-kafka")[0];
-    if version == ClassPath::Kafka4_0_2 {
-        // Kedge has every feature of that release.
-        journey.replace_with_kedge(id);
-        journey.assert_healthy();
-    } else {
-        journey.handover.node(id).stop();
-        assert_kedge_refuses(&journey.handover, id);
-    }
+    journey.handover.node(id).stop();
+    assert_kedge_refuses(&journey.handover, id);
     journey.replace_with_apache(id);
     journey.end();
 }

@@ -119,7 +119,7 @@ fn a_new_cluster_moves_only_to_a_release_that_has_its_levels() {
     cluster.rolling("upgrade --accept-downtime --no-canary", 0, "is complete");
     let flags = "--accept-downtime --no-canary";
     cluster.install_apache_4(ClassPath::Kafka4_0_2);
-    cluster.rolling(&format!("move --to apache-4 {flags}"), 1, "Install a later release");
+    cluster.rolling(&format!("move --to apache-4 {flags}"), 3, "Install a later release");
     assert_eq!(cluster.starts(1), 1);
 
     fs::remove_dir_all(cluster.path("kafka 4")).unwrap();

@@ -183,7 +183,9 @@ fn a_partition_waits_for_its_eligible_replica_and_not_for_a_leader_that_has_cras
         .topics
         .put_partition(kedge_metadata_state::TopicIdPartition { topic_id: ORDERS, partition_id: 0 }, leaderless);
     let mut sources = brokers(&image);
-    state(&mut sources[1]).replicas.clear();
+    // The log directory of that replica is offline.
+    let other = replica("other", Uuid::from_bytes([77; 16]), (1, 1));
+    state(&mut sources[1]).replicas = vec![Replica { may_be_new: false, ..other }];
     assert_eq!(orders(&recover(&sources, &[]).unwrap()).isr, [2]);
 }
 

@@ -225,7 +225,9 @@ fn metadata_version_moves_when_every_node_supports_it() {
             .contains("No feature was changed, because kraft.version")
     );
     assert_eq!(decision.response[1].as_ref().unwrap_err().error_code, ErrorCode::INVALID_UPDATE_VERSION);
-    assert!(decision.response[1].as_ref().unwrap_err().to_string().contains("upgrade --feature metadata.version=21"));
+    assert!(
+        decision.response[1].as_ref().unwrap_err().to_string().contains("kedge features upgrade --release-version")
+    );
 }
 
 #[test]

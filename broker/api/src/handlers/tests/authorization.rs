@@ -232,8 +232,8 @@ fn transactions() -> Vec<(ApiKey, Sample)> {
             group_id: group(),
             topics: vec![txn_offset_commit_request::TxnOffsetCommitRequestTopic {
                 name: orders(),
+                topic_id: ORDERS,
                 partitions: vec![Default::default()],
-                ..Default::default()
             }],
             ..Default::default()
         }),

@@ -208,12 +208,8 @@ pub(crate) async fn start(
         own,
     ));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
-    Ok(RunningController {
-        parts: ControllerParts { raft, handle, answering },
-        listener,
-        config: config.clone(),
-        tasks,
-    })
+    let parts = ControllerParts { raft, handle, answering };
+    Ok(RunningController { parts, listener, config: config.clone(), tasks })
 }
 
 /// Serves the node API, and passes on the principal and address of each caller.

@@ -223,20 +223,23 @@ fn transactions() -> Vec<(ApiKey, Sample)> {
     };
     let (key, of_producer) = one(add);
     let marked = write_txn_markers_request::WritableTxnMarkerTopic { name: orders(), partition_indexes: vec![1] };
+    let commit = TxnOffsetCommitRequest {
+        transactional_id: id(),
+        group_id: group(),
+        topics: vec![txn_offset_commit_request::TxnOffsetCommitRequestTopic {
+            name: orders(),
+            topic_id: ORDERS,
+            partitions: vec![Default::default()],
+        }],
+        ..Default::default()
+    };
     vec![
         one(AddPartitionsToTxnRequest::default()),
         (key, Sample { api_version: Some(3), ..of_producer }),
         one(AddOffsetsToTxnRequest { transactional_id: id(), group_id: group(), ..Default::default() }),
-        one(TxnOffsetCommitRequest {
-            transactional_id: id(),
-            group_id: group(),
-            topics: vec![txn_offset_commit_request::TxnOffsetCommitRequestTopic {
-                name: orders(),
-                topic_id: ORDERS,
-                partitions: vec![Default::default()],
-            }],
-            ..Default::default()
-        }),
+        one(commit.clone()),
+        // The topic has been deleted by now, and only its name can still be authorized.
+        (ApiKey::TXN_OFFSET_COMMIT, Sample { api_version: Some(5), ..one(commit).1 }),
         one(EndTxnRequest { transactional_id: id(), ..Default::default() }),
         one(WriteTxnMarkersRequest {
             markers: vec![write_txn_markers_request::WritableTxnMarker { topics: vec![marked], ..Default::default() }],

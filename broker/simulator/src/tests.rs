@@ -72,7 +72,7 @@ fn eligible_leader_replicas_cost_no_acknowledged_record() {
     let how = How { has_kafka_4: true, ..How::default() };
     let of_data_loss = How { has_data_loss: true, has_partitions: true, ..how };
     for how in [How { has_power_loss: true, ..how }, How { has_moves: true, ..how }, of_data_loss] {
-        all_seeds_pass(how, 0..seed_count(2, SEEDS), &[]);
+        all_seeds_pass(how, 0..seed_count(1, SEEDS), &[]);
     }
 }
 

@@ -4,6 +4,7 @@
 use std::{collections::BTreeMap, io, path::Path};
 
 use bytes::Bytes;
+use kedge_controller::features::level_records;
 use kedge_metadata_state::{
     Image, MetadataVersion, TimestampMs,
     metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
@@ -122,9 +123,7 @@ impl Bootstrap {
 }
 
 fn encode(bootstrap: &Bootstrap, now_ms: TimestampMs) -> Vec<u8> {
-    let version = (METADATA_VERSION_FEATURE.to_owned(), bootstrap.metadata_version.feature_level());
-    let levels = std::iter::once(version).chain(bootstrap.features.clone());
-    let features = levels.map(|(name, feature_level)| MetadataRecord::from(FeatureLevelRecord { name, feature_level }));
+    let features = level_records(bootstrap.metadata_version, bootstrap.features.clone());
     let users = bootstrap.scram_users.iter().cloned().map(MetadataRecord::UserScramCredential);
     let control = |base_offset, control_type, value: &[u8]| {
         let mut batch = BatchBuilder::new(base_offset).partition_leader_epoch(0).control();

@@ -14,16 +14,12 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_cluster::metadata_source::{MetadataSource, SourceEvent};
 use kedge_config::KafkaConfig;
-use kedge_controller::{Random, Settings};
+use kedge_controller::{Random, Settings, features::level_records};
 use kedge_controller_shell::{
     api::{controller_apis, quorum::Quorum},
     runtime::{self as controller_runtime, CommitListener, ControllerConfig},
 };
-use kedge_metadata_state::{
-    Authority, BrokerId, Dialect, Image, MetadataVersion, Record, TopicIdPartition, Touched,
-    metadata_version::METADATA_VERSION_FEATURE,
-    records::{FeatureLevelRecord, MetadataRecord},
-};
+use kedge_metadata_state::{Authority, BrokerId, Dialect, Image, MetadataVersion, Record, TopicIdPartition, Touched};
 use kedge_metadata_store::{
     FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, MetadataStore, Observations, Observed, OffsetAndEpoch,
     Position, QuorumDescription,
@@ -54,11 +50,7 @@ pub(crate) struct Agreed {
 /// Starts all controllers, in one process: none of them ever dies, but they hand over.
 pub(crate) fn start(site: &Arc<Site>, witness: &Arc<Witness>, seed: u64, has_kafka_4: bool) -> (Process, Agreed) {
     let version = if has_kafka_4 { MetadataVersion::LATEST } else { MetadataVersion::KAFKA_3_9 };
-    let levels =
-        [(METADATA_VERSION_FEATURE.to_owned(), version.feature_level())].into_iter().chain(version.default_features());
-    let records = levels.map(|(name, feature_level)| {
-        Record::Metadata(MetadataRecord::from(FeatureLevelRecord { name, feature_level }))
-    });
+    let records = level_records(version, version.default_features()).map(Record::Metadata);
     let image = Image::from_records(Dialect::kraft(version), records);
     let agreed = Agreed {
         cluster: MemoryCluster::new(image.expect("a new cluster")),

@@ -132,7 +132,9 @@ fn alter<'a>(
         };
         let result = result.map(|records| {
             if records.is_empty() || validate_only {
-            } else if records.iter().any(|record| record.name == MIN_INSYNC_REPLICAS) {
+                return;
+            }
+            if records.iter().any(|record| record.name == MIN_INSYNC_REPLICAS) {
                 let records = records.into_iter().map(Into::into).collect();
                 decision.units.extend(elr::with_clearing(context.image, resource, records));
             } else {

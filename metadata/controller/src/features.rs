@@ -221,6 +221,15 @@ pub fn check_broker_kraft_version(features: &BTreeMap<String, (i16, i16)>, kraft
     Err(ApiError::new(ErrorCode::UNSUPPORTED_VERSION, why))
 }
 
+/// The records that give a new cluster its levels, with that of `metadata.version` first.
+pub fn level_records(
+    version: MetadataVersion,
+    features: BTreeMap<String, i16>,
+) -> impl Iterator<Item = MetadataRecord> {
+    let levels = [(METADATA_VERSION_FEATURE.to_owned(), version.feature_level())].into_iter().chain(features);
+    levels.map(|(name, feature_level)| FeatureLevelRecord { name, feature_level }.into())
+}
+
 /// The first records of an empty log, as one metadata transaction: the features, then `more` (SCRAM users given to `format`),
 /// then the migration state.
 ///
@@ -234,11 +243,9 @@ pub(crate) fn bootstrap(context: &Context<'_>, more: Vec<MetadataRecord>) -> Dec
         features.clear();
     }
     let has_elr = features.contains_key(ELR_VERSION_FEATURE);
-    let levels = [(METADATA_VERSION_FEATURE.to_owned(), version.feature_level())].into_iter().chain(features);
     let mut records: Vec<MetadataRecord> =
         vec![BeginTransactionRecord { name: Some("Bootstrap records".to_owned()) }.into()];
-    records
-        .extend(levels.map(|(name, feature_level)| MetadataRecord::from(FeatureLevelRecord { name, feature_level })));
+    records.extend(level_records(version, features));
     records.extend(elr::first_minimum(settings).filter(|_| has_elr));
     records.extend(more);
     records.push(migration_state_record(migration_state));

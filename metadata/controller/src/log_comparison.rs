@@ -266,11 +266,11 @@ impl Election<'_> {
         let topic_name = &self.image.topics.by_id[&topic_id].name;
         self.partition.leader == PartitionImage::NO_LEADER
             && eligible.contains(&replica)
+            && self.can_lead(replica)
             && self.image.commits_nothing_alone(topic_name, replica)
+            && !is_deletion_queued(self.image, &topic_id)
             && (self.comparison.sender_log == SenderLog::Complete
                 || eligible.iter().any(|other| *other != replica && self.can_lead(*other)))
-            && self.can_lead(replica)
-            && !is_deletion_queued(self.image, &topic_id)
     }
 
     /// The leader and whether its election is unclean, or the replicas to wait for.

@@ -36,6 +36,7 @@ mod offset_delete;
 mod offset_fetch;
 mod offsets_in_zookeeper;
 mod produce;
+mod requested_topic;
 mod security;
 mod sync_group;
 #[cfg(test)]

@@ -22,6 +22,7 @@ use kedge_protocol::{
 };
 
 use super::offsets_in_zookeeper;
+use super::requested_topic;
 use crate::services::Broker;
 
 pub(super) const VERSIONS: RangeInclusive<i16> = 0..=10;
@@ -57,19 +58,13 @@ pub(crate) async fn handle(
     let mut response = OffsetCommitResponse::default();
     // Where the answer to each offset of the commit belongs: topic and partition within the response.
     let mut places = Vec::new();
+    let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
     for topic in request.topics {
-        let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
-        let known = if is_by_id { image.topics.by_id.get(&topic.topic_id) } else { image.topics.get(&topic.name) };
-        let name = if is_by_id { known.map(|known| &known.name) } else { Some(&topic.name) };
-        let topic_id = known.and_then(|known| id_to_store(&image, known.topic_id));
-        let admitted = match name {
-            _ if !is_group_allowed => Err(ErrorCode::GROUP_AUTHORIZATION_FAILED),
-            None => Err(ErrorCode::UNKNOWN_TOPIC_ID),
-            Some(name) if context.authorize(Operation::Read, Resource::Topic(name)) => {
-                known.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
-            }
-            Some(_) => Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED),
+        let admitted = match is_group_allowed {
+            true => requested_topic::find(&image, &context, Operation::Read, is_by_id, (&topic.name, topic.topic_id)),
+            false => Err(ErrorCode::GROUP_AUTHORIZATION_FAILED),
         };
+        let topic_id = admitted.ok().and_then(|known| id_to_store(&image, known.topic_id));
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in topic.partitions {
             let index = partition.partition_index;

@@ -39,6 +39,7 @@ use kedge_replica::{
     api::leader_hint::{self, HintedNodes},
 };
 
+use super::requested_topic;
 use crate::services::Broker;
 
 pub(crate) const VERSIONS: RangeInclusive<i16> = 0..=13;
@@ -74,21 +75,16 @@ pub(crate) async fn handle(
     let mut partitions: Vec<RequestedPartition> = Vec::new();
     let mut entries: Vec<(TopicIdPartition, Bytes)> = Vec::new();
     for topic in request.topic_data {
-        let known = if is_by_id { image.topics.by_id.get(&topic.topic_id) } else { image.topics.get(&topic.name) };
+        let find =
+            || requested_topic::find(&image, &context, Operation::Write, is_by_id, (&topic.name, topic.topic_id));
+        let known = refused.map_or_else(find, Err);
         let name = known.map_or(&topic.name, |known| &known.name);
-        let refused = refused.or((is_by_id && known.is_none()).then_some(ErrorCode::UNKNOWN_TOPIC_ID)).or_else(|| {
-            let may_write = context.authorize(Operation::Write, Resource::Topic(name));
-            (!may_write).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
-        });
         for data in topic.partition_data {
             let records = match data.records {
                 Some(Records::Bytes(bytes)) => bytes,
                 Some(Records::External { .. }) | None => Bytes::new(),
             };
-            let admitted = match refused {
-                Some(code) => Err(code),
-                None => admit(known.map(Arc::as_ref), &context, acks, data.index),
-            };
+            let admitted = known.and_then(|known| admit(known, &context, acks, data.index));
             if admitted == Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION) {
                 broker.replicas.note_unknown_partition(name, data.index, &records);
             } else if admitted == Err(ErrorCode::UNKNOWN_TOPIC_ID) {
@@ -296,12 +292,11 @@ fn as_batch(records: Bytes, api_version: i16, room_bytes: &mut usize) -> Result<
 
 /// What can be said of a partition before anything is appended.
 fn admit(
-    topic: Option<&TopicImage>,
+    topic: &TopicImage,
     context: &RequestContext,
     acks: i16,
     partition_id: i32,
 ) -> Result<TopicIdPartition, ErrorCode> {
-    let topic = topic.ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)?;
     if !topic.partitions.contains_key(&partition_id) {
         return Err(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION);
     }

@@ -26,7 +26,7 @@ use kedge_protocol::{
     },
 };
 
-use super::transactional::may_write;
+use super::{requested_topic, transactional::may_write};
 use crate::services::Broker;
 
 const FIRST_LOADING_VERSION: i16 = 2;
@@ -47,20 +47,21 @@ pub(crate) async fn handle(
     let (mut response, mut offsets) = (TxnOffsetCommitResponse::default(), Vec::new());
     let is_by_id = context.api_version >= FIRST_TOPIC_ID_VERSION;
     for topic in &request.topics {
-        let known = if is_by_id { image.topics.by_id.get(&topic.topic_id) } else { image.topics.get(&topic.name) };
-        let name = known.map_or(&topic.name, |known| &known.name);
-        let refusal = refusal.or((is_by_id && known.is_none()).then_some(ErrorCode::UNKNOWN_TOPIC_ID)).or_else(|| {
-            let is_allowed = context.authorize(Operation::Read, Resource::Topic(name));
-            (!is_allowed).then_some(ErrorCode::TOPIC_AUTHORIZATION_FAILED)
-        });
+        let find = || requested_topic::find(&image, &context, Operation::Read, is_by_id, (&topic.name, topic.topic_id));
+        let known = refusal.map_or_else(find, Err);
         let mut partitions = Vec::with_capacity(topic.partitions.len());
         for partition in &topic.partitions {
             let partition_index = partition.partition_index;
-            let is_unknown = known.is_none_or(|known| !known.partitions.contains_key(&partition_index));
-            let refusal = refusal.or(is_unknown.then_some(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION));
-            if refusal.is_none() {
+            let admitted = known.and_then(|known| {
+                known
+                    .partitions
+                    .contains_key(&partition_index)
+                    .then_some(known)
+                    .ok_or(ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
+            });
+            if let Ok(known) = admitted {
                 let offset = CommittedOffset {
-                    topic_id: known.and_then(|known| id_to_store(&image, known.topic_id)),
+                    topic_id: id_to_store(&image, known.topic_id),
                     committed_offset: partition.committed_offset,
                     committed_leader_epoch: partition.committed_leader_epoch,
                     metadata: partition.committed_metadata.clone().unwrap_or_default(),
@@ -68,9 +69,9 @@ pub(crate) async fn handle(
                     expire_timestamp_ms: None,
                     record_offset: -1,
                 };
-                offsets.push(((name.clone(), partition_index), offset));
+                offsets.push(((known.name.clone(), partition_index), offset));
             }
-            let error_code = refusal.unwrap_or(ErrorCode::NONE).0;
+            let error_code = admitted.err().unwrap_or(ErrorCode::NONE).0;
             partitions.push(TxnOffsetCommitResponsePartition { partition_index, error_code });
         }
         response.topics.push(TxnOffsetCommitResponseTopic {

@@ -18,7 +18,7 @@ use kedge_protocol::{
     },
 };
 
-use super::{flatten, quorum::Quorum};
+use super::{flatten, outcome, quorum::Quorum};
 use crate::runtime::{ControllerHandle, SoftState};
 
 pub(crate) async fn broker_registration(
@@ -165,11 +165,10 @@ pub(crate) async fn unregister_controller(
         controllers::unregister_controller(context, request.controller_id)
     };
     let (error_code, error_message) = match controller.decide_membership(unregister).await {
-        Ok(Ok(())) => (ErrorCode::NONE, None),
-        Ok(Err(error)) => (error.error_code, error.message),
-        Err(error) => (error.error_code(), Some(error.to_string())),
+        Ok(result) => outcome(&result),
+        Err(error) => (error.error_code().0, Some(error.to_string())),
     };
-    UnregisterControllerResponse { error_code: error_code.0, error_message, ..Default::default() }.into()
+    UnregisterControllerResponse { error_code, error_message, ..Default::default() }.into()
 }
 
 pub(crate) async fn controller_registration(

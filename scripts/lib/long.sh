@@ -7,7 +7,7 @@
 # shellcheck disable=SC2034 # For the script that sources this.
 PART_MINUTES=30
 LONG_GROUPS=(
-    fast:3 zookeeper:1 real:4 faults:4 versions:7 apache:2 scale:1 hosts:8 kubernetes:9
+    fast:3 zookeeper:1 real:4 faults:4 versions:7 apache:4 scale:1 hosts:8 kubernetes:9
     chaos-kedge:2 chaos-combined:3 chaos-apache-brokers:3 chaos-offline:2
 )
 

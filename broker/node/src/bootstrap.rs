@@ -1,5 +1,6 @@
 //! `bootstrap.checkpoint`: the records that the first controller of an empty metadata log starts the cluster with, a snapshot in
-//! the metadata log directory (Kafka's `BootstrapDirectory`). Written by `kedge storage format` and by Apache's.
+//! the metadata log directory (Kafka's `BootstrapDirectory`). Written by `kedge storage format` and by Apache's. That of Kafka 4.4 puts
+//! the same records into the metadata log's snapshot at offset 0 instead.
 
 use std::{collections::BTreeMap, io, path::Path};
 
@@ -16,6 +17,7 @@ use kedge_protocol::{
     metadata_records::{FeatureLevelRecord, MetadataRecord, UserScramCredentialRecord},
     wire::Encoder,
 };
+use kedge_raft::initial_voters;
 
 /// Name of the file.
 pub const BOOTSTRAP_CHECKPOINT: &str = "bootstrap.checkpoint";
@@ -75,15 +77,18 @@ impl Bootstrap {
         Bootstrap { metadata_version, features: metadata_version.default_features(), scram_users: Vec::new() }
     }
 
-    /// What a formatted directory asks for; the newest level if it has no such file, as in Kafka.
+    /// What a formatted directory asks for; the newest level if it has no records for that, as in Kafka.
     pub fn read(metadata_log_dir: &Path) -> Result<Bootstrap, BootstrapError> {
-        let file = metadata_log_dir.join(BOOTSTRAP_CHECKPOINT);
-        let path = file.display().to_string();
-        match std::fs::read(&file) {
-            Ok(snapshot) => decode(&snapshot, &path),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Bootstrap::default()),
-            Err(source) => Err(BootstrapError::Io { path, source }),
-        }
+        let read = |file: &Path| match std::fs::read(file) {
+            Ok(snapshot) => Ok(Some((snapshot, file.display().to_string()))),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+            Err(source) => Err(BootstrapError::Io { path: file.display().to_string(), source }),
+        };
+        let found = match read(&initial_voters::path(metadata_log_dir))? {
+            Some((snapshot, path)) if !has_only_control_records(&snapshot) => Some((snapshot, path)),
+            _ => read(&metadata_log_dir.join(BOOTSTRAP_CHECKPOINT))?,
+        };
+        found.map_or_else(|| Ok(Bootstrap::default()), |(snapshot, path)| decode(&snapshot, &path))
     }
 
     /// The same for a controller whose metadata log has this image. The file is not used once the log has a `metadata.version`.
@@ -120,6 +125,10 @@ impl Bootstrap {
     pub fn encode(&self, now_ms: TimestampMs) -> Vec<u8> {
         encode(self, now_ms)
     }
+}
+
+fn has_only_control_records(snapshot: &[u8]) -> bool {
+    BatchIter::new(snapshot).all(|batch| batch.is_ok_and(|batch| batch.header.is_control()))
 }
 
 fn encode(bootstrap: &Bootstrap, now_ms: TimestampMs) -> Vec<u8> {

@@ -12,6 +12,8 @@ use crate::PartsError;
 pub enum ClassPath {
     /// The test jars of Apache Kafka 3.9.2, with JUnit.
     ApacheTests3_9_2,
+    /// The test jars of Apache Kafka 4.4.0, with JUnit (`--long`).
+    ApacheTests4_4_0,
     /// Kafka Streams with the programs of its system tests, Connect and MirrorMaker 2, of Apache Kafka 3.9.2.
     Applications3_9_2,
     /// The Java agent of jmx_exporter 0.20.0.
@@ -70,6 +72,7 @@ impl ClassPath {
     pub fn name(self) -> &'static str {
         match self {
             ClassPath::ApacheTests3_9_2 => "apache-tests-3.9.2",
+            ClassPath::ApacheTests4_4_0 => "apache-tests-4.4.0",
             ClassPath::Applications3_9_2 => "applications-3.9.2",
             ClassPath::JmxExporter0_20_0 => "jmx-exporter-0.20.0",
             ClassPath::JmxExporter1_0_1 => "jmx-exporter-1.0.1",
@@ -99,7 +102,7 @@ impl ClassPath {
 
     /// Whether it runs on current releases of Java. Most of the others cannot use SASL on Java 24 or later.
     fn supports_current_java(self) -> bool {
-        self == ClassPath::Kafka4_4_0
+        matches!(self, ClassPath::Kafka4_4_0 | ClassPath::ApacheTests4_4_0)
     }
 
     fn file_name(self) -> String {

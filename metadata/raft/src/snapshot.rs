@@ -306,21 +306,20 @@ pub(crate) struct SnapshotFiles {
 /// The voters that the directory was formatted with: see [`crate::initial_voters`].
 pub(crate) fn read_initial_voters(dir: &Path) -> io::Result<Option<VoterSet>> {
     let Some(bytes) = files::read_optional(&checkpoint_path(dir, OffsetAndEpoch::default()))? else { return Ok(None) };
-    let (records, voters) = read_records(&bytes.into()).map_err(invalid)?;
-    Ok(voters.filter(|_| records.is_empty()))
+    Ok(read_records(&bytes.into()).map_err(invalid)?.1)
 }
 
 /// Looks at a directory and changes nothing.
 pub(crate) fn list(dir: &Path) -> io::Result<SnapshotFiles> {
     let mut listed = SnapshotFiles::default();
-    // It is no snapshot of the log, and must survive until the quorum has been formed.
-    let initial = read_initial_voters(dir)?.map(|_| checkpoint_path(dir, OffsetAndEpoch::default()));
+    // A format has written it. It is no snapshot of the log, and must survive until the quorum has been formed.
+    let initial = checkpoint_path(dir, OffsetAndEpoch::default());
     for file in fs::read_dir(dir)? {
         let path = file?.path();
         let (companion, checkpoint) =
             (path.with_extension(SNAPSHOT_COMPANION_EXTENSION), path.with_extension("checkpoint"));
         match path.extension().and_then(|extension| extension.to_str()) {
-            Some("checkpoint") if initial.as_ref() == Some(&path) => {}
+            Some("checkpoint") if path == initial => {}
             Some("checkpoint") if !companion.exists() => listed.lone_checkpoints.push(path),
             Some(SNAPSHOT_COMPANION_EXTENSION) if checkpoint.exists() => {
                 let Companion { point, checkpoint_size_bytes, .. } = read_companion(&path)?;

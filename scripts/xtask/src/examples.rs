@@ -20,7 +20,7 @@ pub(crate) fn run(root: &Path, example: &str, arguments: &[OsString]) -> Result<
     if arguments.iter().filter_map(|it| it.to_str()).any(needs_no_kedge) {
         return succeed(&mut run);
     }
-    let with_old_releases = matches!(example, "compat" | "chaos").then_some(("KEDGE_LONG", "1"));
+    let with_old_releases = matches!(example, "compat" | "chaos" | "apache_tests").then_some(("KEDGE_LONG", "1"));
     let set_up = if example == "chaos" { format!("{SET_UP}; setup_last_release") } else { SET_UP.to_owned() };
     succeed(Command::new("bash").args(["-c", &set_up]).current_dir(root).envs(with_old_releases))?;
     let this = std::env::current_exe().map_err(|error| format!("the path of xtask: {error}"))?;

@@ -1,6 +1,13 @@
 package kedge;
 
+import static scala.jdk.javaapi.CollectionConverters.asScala;
+import static scala.jdk.javaapi.OptionConverters.toScala;
+
 import java.lang.reflect.Modifier;
+import java.util.Collection;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
 import org.mockito.MockMakers;
 import org.mockito.MockSettings;
 import org.mockito.Mockito;
@@ -31,7 +38,25 @@ record Call(Class<?> receiver, String method, Object[] arguments, Class<?> retur
             return invocation.callRealMethod();
         }
         Class<?> returnType = invocation.getMethod().getReturnType();
-        return handler.answer(new Call(type, method, invocation.getArguments(), returnType));
+        return new Call(type, method, invocation.getArguments(), returnType).answeredBy(handler);
+    }
+
+    /** Handlers answer with Java's types. Where this release of Kafka has Scala's, this converts the answer. */
+    Object answeredBy(Handler handler) throws Exception {
+        Object answer = handler.answer(this);
+        if (!returnType.getName().startsWith("scala.")) {
+            return answer;
+        }
+        if (answer instanceof Optional<?> optional) {
+            return toScala(optional);
+        }
+        if (answer instanceof Map<?, ?> map) {
+            return asScala(map);
+        }
+        if (answer instanceof Set<?> set) {
+            return returnType.isInstance(asScala(set)) ? asScala(set) : asScala(set).toSet();
+        }
+        return answer instanceof Collection<?> list ? asScala(list).toList() : answer;
     }
 
     /** A stand-in for this call's return value. */

@@ -1,7 +1,6 @@
 package kedge;
 
 import static java.util.concurrent.CompletableFuture.completedFuture;
-import static scala.jdk.javaapi.CollectionConverters.asScala;
 
 import java.io.IOException;
 import java.util.HashMap;
@@ -29,16 +28,16 @@ final class ControllerParts {
 
     Object answer(Call call) throws Exception {
         return switch (call.method()) {
-            case "controllerContext", "replicatedLog", "client" -> call.returning(this::answer);
+            case "controllerContext", "replicatedLog", "raftLog", "client" -> call.returning(this::answer);
             case "nodeId" -> node.config.nodeId();
             case "isActive" ->
                 node.metrics.find("kafka_controller_kafkacontroller_activecontrollercount").orElse(0L) == 1;
             case "endOffset" -> new LogOffsetMetadata(
                     node.metrics.find("kafka_server_raftmetrics_log_end_offset").orElse(0L));
             case "leaderAndEpoch" -> quorumLeader();
-            case "allTopics" -> asScala(metadata.topicIds().keySet());
-            case "topicIds" -> asScala(metadata.topicIds());
-            case "topicNames" -> asScala(metadata.topicNames());
+            case "allTopics" -> metadata.topicIds().keySet();
+            case "topicIds" -> metadata.topicIds();
+            case "topicNames" -> metadata.topicNames();
             case "findAllTopicIds" -> completedFuture(metadata.topicIds());
             case "findTopicIds" -> {
                 Map<String, ResultOrError<Uuid>> results = new HashMap<>();

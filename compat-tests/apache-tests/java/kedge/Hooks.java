@@ -31,7 +31,7 @@ public final class Hooks {
             }
             case "awaitShutdown" -> node.awaitExit();
             default -> {
-                return node.parts.answer(new Call(server.getClass(), method, arguments, returnType));
+                return new Call(server.getClass(), method, arguments, returnType).answeredBy(node.parts::answer);
             }
         }
         return null;
@@ -40,6 +40,16 @@ public final class Hooks {
     /** Replaces {@code TestUtils.totalMetricValue}, which would return 0 for a metric that does not exist. */
     public static long totalMetricValue(Object broker, String name) throws IOException {
         return new Authentications(Node.of(broker)).total(name);
+    }
+
+    /** Replaces a socket that the test kit would bind in advance. */
+    public static int reservePort(Object node, String listener) {
+        return Ports.reserve(node, listener);
+    }
+
+    /** Moves a listener to this port, from the next server object of the node on. */
+    public static void reservePort(Object node, String listener, int port) {
+        Ports.reserve(node, listener, port);
     }
 
     /** Sees every response that a Java client receives. */

@@ -36,17 +36,22 @@ final class JmxMetrics {
                 name -> meter(JmxMetrics::fetchConversions));
         registry.computeIfAbsent(
                 beanName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount", ""),
-                name -> Call.standIn(Gauge.class, Call.only("value", value -> (double) sum(JmxMetrics::expired))));
+                name -> metric(Gauge.class, "value", value -> (double) sum(JmxMetrics::expired)));
         Map.of("Produce", ApiKeys.PRODUCE, "FetchConsumer", ApiKeys.FETCH).forEach((request, api) -> {
-            Call.Handler longest = Call.only("max", max -> QuotaParts.longestThrottleTime(api));
             registry.computeIfAbsent(
                     beanName("kafka.network", "RequestMetrics", "ThrottleTimeMs", ",request=" + request),
-                    name -> Call.standIn(Histogram.class, longest));
+                    name -> metric(Histogram.class, "max", max -> QuotaParts.longestThrottleTime(api)));
         });
     }
 
     private static MetricName beanName(String group, String type, String name, String tags) {
         return new MetricName(group, type, name, null, group + ":type=" + type + ",name=" + name + tags);
+    }
+
+    /** A server object of Kafka 4 offers every metric to JMX when it is created, through {@code processWith}. */
+    private static Metric metric(Class<? extends Metric> type, String method, Call.Handler value) {
+        Call.Handler only = Call.only(method, value);
+        return Call.standIn(type, call -> call.method().equals("processWith") ? null : only.answer(call));
     }
 
     /** The registry also calls {@code stop} when a test clears it. */

@@ -1,30 +1,18 @@
 package kedge;
 
-import static scala.jdk.javaapi.CollectionConverters.asJava;
-import static scala.jdk.javaapi.CollectionConverters.asScala;
-
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
+import java.util.Set;
 import kafka.cluster.Partition;
-import kafka.log.UnifiedLog;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.KafkaStorageException;
-import org.apache.kafka.common.message.DescribeProducersRequestData;
-import org.apache.kafka.common.message.DescribeProducersResponseData.ProducerState;
-import org.apache.kafka.common.requests.DescribeProducersRequest;
-import org.apache.kafka.common.requests.DescribeProducersResponse;
 import org.apache.kafka.storage.internals.log.LogConfig;
-import org.apache.kafka.storage.internals.log.ProducerStateEntry;
-import scala.Option;
 
 /** A broker's {@code ReplicaManager} and {@code LogManager}, with their partitions and logs. */
 final class LogParts {
@@ -39,7 +27,7 @@ final class LogParts {
     Object answer(Call call) throws Exception {
         return switch (call.method()) {
             case "logManager", "metadataCache" -> node.parts.answer(call);
-            case "liveLogDirs" -> asScala(logDirectories()).toList().filter(File::isDirectory);
+            case "liveLogDirs" -> logDirectories().stream().filter(File::isDirectory).toList();
             case "isLogDirOnline" -> !isOffline(call.argument(0));
             case "hasOfflineLogDir" -> isOffline(call.argument(0));
             case "checkpointHighWatermarks" -> awaitCheckpoint();
@@ -53,7 +41,7 @@ final class LogParts {
                 // A test that has destroyed a log directory gets the log to roll it, whether or not Kedge has noticed.
                 boolean isDestroyed =
                         call.method().equals("getLog") && logDirectories().stream().anyMatch(File::isFile);
-                yield isDestroyed ? Option.apply(standInLog(call.argument(0))) : findLog(call.argument(0));
+                yield isDestroyed ? Optional.ofNullable(standInLog(call.argument(0))) : findLog(call.argument(0));
             }
             case "localLogOrException" -> findLog(call.argument(0)).get();
             case "onlinePartition" -> findLog(call.argument(0))
@@ -63,28 +51,28 @@ final class LogParts {
         };
     }
 
-    private Object partition(Call call, TopicPartition id, UnifiedLog log) throws IOException {
+    private Object partition(Call call, TopicPartition id, Object log) throws IOException {
         return switch (call.method()) {
             case "isLeader" -> isLeader(id);
-            case "leaderLogIfLocal" -> Option.apply(isLeader(id) ? log : null);
-            case "log" -> Option.apply(log);
+            case "leaderLogIfLocal" -> Optional.ofNullable(isLeader(id) ? log : null);
+            case "log" -> Optional.ofNullable(log);
             case "localLogOrException" -> log;
             case "getLeaderEpoch" -> metadata.partition(id).get().leaderEpoch();
             case "leaderReplicaIdOpt" -> metadata.partition(id).map(partition -> partition.leaderId());
-            case "inSyncReplicaIds" -> asScala(metadata.partition(id).get().isrNodes()).toSet();
+            case "inSyncReplicaIds" -> Set.copyOf(metadata.partition(id).get().isrNodes());
             default -> throw call.unsupported();
         };
     }
 
-    private Option<UnifiedLog> findLog(TopicPartition id) throws IOException {
+    private Optional<Object> findLog(TopicPartition id) throws IOException {
         boolean exists = node.isAlive()
                 ? node.metrics.find("kafka_log_log_logendoffset", id).isPresent()
                 : directory(id).isPresent();
-        return Option.apply(exists ? standInLog(id) : null);
+        return Optional.ofNullable(exists ? standInLog(id) : null);
     }
 
-    private UnifiedLog standInLog(TopicPartition id) {
-        return Call.standIn(UnifiedLog.class, call -> log(call, id));
+    private Object standInLog(TopicPartition id) {
+        return Call.standIn(Release.LOG, call -> log(call, id));
     }
 
     private Object log(Call call, TopicPartition id) throws Exception {
@@ -97,7 +85,6 @@ final class LogParts {
                     .find("kafka_log_log_" + call.method().toLowerCase(Locale.ROOT), id)
                     .orElseThrow(call::unsupported);
             case "config" -> new LogConfig(Configs.describe(node, ConfigResource.Type.TOPIC, id.topic()));
-            case "producerStateManager" -> call.returning("activeProducers", producers -> activeProducers(id));
             case "roll" -> {
                 // A test cannot make Kedge roll a segment. It can make the next write to a destroyed directory fail.
                 if (directory(id).isPresent()) {
@@ -106,7 +93,7 @@ final class LogParts {
                 awaitCheckpoint();
                 throw new KafkaStorageException("the log directory of " + id + " is offline");
             }
-            default -> throw call.unsupported();
+            default -> node.release.log(call, id);
         };
     }
 
@@ -134,7 +121,7 @@ final class LogParts {
     }
 
     private List<File> logDirectories() {
-        return asJava(node.config.logDirs()).stream().map(name -> new File(name).getAbsoluteFile()).toList();
+        return node.release.logDirectories().stream().map(name -> new File(name).getAbsoluteFile()).toList();
     }
 
     private Optional<File> directory(TopicPartition id) {
@@ -142,27 +129,5 @@ final class LogParts {
                 .map(parent -> new File(parent, id.toString()))
                 .filter(File::isDirectory)
                 .findAny();
-    }
-
-    private Map<Long, ProducerStateEntry> activeProducers(TopicPartition id) throws IOException {
-        DescribeProducersRequestData request = new DescribeProducersRequestData();
-        request.topics()
-                .add(new DescribeProducersRequestData.TopicRequest()
-                        .setName(id.topic())
-                        .setPartitionIndexes(List.of(id.partition())));
-        DescribeProducersResponse response =
-                node.ask(new DescribeProducersRequest.Builder(request).build(), DescribeProducersResponse.class);
-        Map<Long, ProducerStateEntry> producers = new HashMap<>();
-        for (ProducerState producer : response.data().topics().get(0).partitions().get(0).activeProducers()) {
-            ProducerStateEntry entry = new ProducerStateEntry(
-                    producer.producerId(),
-                    (short) producer.producerEpoch(),
-                    producer.coordinatorEpoch(),
-                    producer.lastTimestamp(),
-                    OptionalLong.empty(),
-                    Optional.empty());
-            producers.put(producer.producerId(), entry);
-        }
-        return producers;
     }
 }

@@ -1,24 +1,19 @@
 package kedge;
 
-import static scala.jdk.javaapi.CollectionConverters.asScala;
-
 import java.io.IOException;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Collectors;
-import kafka.server.ZkCachedControllerId;
-import org.apache.kafka.admin.BrokerMetadata;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.MetadataResponseData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
-import org.apache.kafka.common.message.UpdateMetadataRequestData.UpdateMetadataPartitionState;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
-import scala.Option;
 
 /** A broker's {@code MetadataCache}, answered from its Metadata responses. */
 final class MetadataParts {
@@ -35,32 +30,29 @@ final class MetadataParts {
     Object answer(Call call) throws IOException {
         return switch (call.method()) {
             case "contains" -> call.argument(0) instanceof TopicPartition id
-                    ? partition(id).isDefined()
+                    ? partition(id).isPresent()
                     : !partitions(call.argument(0)).isEmpty();
-            case "numPartitions" -> Option.apply(fetch().topics().find(call.<String>argument(0)))
+            case "numPartitions" -> Optional.ofNullable(fetch().topics().find(call.<String>argument(0)))
                     .map(topic -> topic.partitions().size());
-            case "getAllTopics" -> asScala(topicIds().keySet()).toSet();
+            case "getAllTopics" -> topicIds().keySet();
             case "getTopicId" -> topicIds().getOrDefault(call.<String>argument(0), Uuid.ZERO_UUID);
-            case "getTopicName" -> Option.apply(topicNames().get(call.<Uuid>argument(0)));
+            case "getTopicName" -> Optional.ofNullable(topicNames().get(call.<Uuid>argument(0)));
             case "topicNamesToIds" -> topicIds();
             case "topicIdsToNames" -> topicNames();
-            case "getTopicPartitions" -> asScala(partitions(call.argument(0)))
+            case "getTopicPartitions" -> partitions(call.argument(0)).stream()
                     .map(partition -> new TopicPartition(call.argument(0), partition.partitionIndex()))
-                    .toSet();
-            case "getTopicMetadata" -> asScala(fetch().topics().valuesList())
-                    .toList()
-                    .filter(topic -> call.<scala.collection.Set<String>>argument(0).contains(topic.name()));
-            case "getPartitionInfo" -> partitionState(new TopicPartition(call.argument(0), call.argument(1)));
+                    .collect(Collectors.toSet());
+            case "getTopicMetadata" -> fetch().topics().stream()
+                    .filter(topic -> call.argument(0) instanceof Set<?> names
+                            ? names.contains(topic.name())
+                            : call.<scala.collection.Set<String>>argument(0).contains(topic.name()))
+                    .toList();
             case "getPartitionLeaderEndpoint" -> leader(new TopicPartition(call.argument(0), call.argument(1)));
-            case "getPartitionReplicaEndpoints" -> asScala(liveReplicas(call.argument(0)));
-            case "hasAliveBroker" -> broker(call.argument(0)).isDefined();
+            case "getPartitionReplicaEndpoints" -> liveReplicas(call.argument(0));
+            case "hasAliveBroker" -> broker(call.argument(0)).isPresent();
             case "getAliveBrokerNode" -> broker(call.argument(0));
-            case "getAliveBrokers" -> asScala(fetch().brokers().valuesList())
-                    .toList()
-                    .map(broker -> new BrokerMetadata(broker.nodeId(), Optional.ofNullable(broker.rack())));
-            case "getControllerId" -> Option.apply(new ZkCachedControllerId(fetch().controllerId()));
             case "getClusterMetadata" -> new MetadataResponse(fetch(), METADATA_VERSION).buildCluster();
-            default -> throw call.unsupported();
+            default -> node.release.metadata(call, this);
         };
     }
 
@@ -83,8 +75,8 @@ final class MetadataParts {
                 .collect(Collectors.toMap(MetadataResponseTopic::topicId, MetadataResponseTopic::name));
     }
 
-    Option<MetadataResponsePartition> partition(TopicPartition id) throws IOException {
-        return asScala(partitions(id.topic())).find(partition -> partition.partitionIndex() == id.partition());
+    Optional<MetadataResponsePartition> partition(TopicPartition id) throws IOException {
+        return partitions(id.topic()).stream().filter(it -> it.partitionIndex() == id.partition()).findAny();
     }
 
     List<MetadataResponsePartition> partitions(String name) throws IOException {
@@ -92,33 +84,22 @@ final class MetadataParts {
         return topic == null ? List.of() : topic.partitions();
     }
 
-    private Option<UpdateMetadataPartitionState> partitionState(TopicPartition id) throws IOException {
-        return partition(id).map(partition -> new UpdateMetadataPartitionState()
-                .setTopicName(id.topic())
-                .setPartitionIndex(id.partition())
-                .setLeader(partition.leaderId())
-                .setLeaderEpoch(partition.leaderEpoch())
-                .setIsr(partition.isrNodes())
-                .setReplicas(partition.replicaNodes())
-                .setOfflineReplicas(partition.offlineReplicas()));
-    }
-
-    private Option<org.apache.kafka.common.Node> broker(int id) throws IOException {
+    private Optional<org.apache.kafka.common.Node> broker(int id) throws IOException {
         return broker(fetch(), id);
     }
 
-    private static Option<org.apache.kafka.common.Node> broker(MetadataResponseData metadata, int id) {
-        return Option.apply(metadata.brokers().find(id))
+    private static Optional<org.apache.kafka.common.Node> broker(MetadataResponseData metadata, int id) {
+        return Optional.ofNullable(metadata.brokers().find(id))
                 .map(broker -> new org.apache.kafka.common.Node(id, broker.host(), broker.port(), broker.rack()));
     }
 
-    private Option<org.apache.kafka.common.Node> leader(TopicPartition id) throws IOException {
-        Option<MetadataResponsePartition> partition = partition(id);
+    private Optional<org.apache.kafka.common.Node> leader(TopicPartition id) throws IOException {
+        Optional<MetadataResponsePartition> partition = partition(id);
         if (partition.isEmpty()) {
-            return Option.empty();
+            return Optional.empty();
         }
         int leader = partition.get().leaderId();
-        return leader < 0 ? Option.apply(org.apache.kafka.common.Node.noNode()) : broker(leader);
+        return leader < 0 ? Optional.ofNullable(org.apache.kafka.common.Node.noNode()) : broker(leader);
     }
 
     private Map<Integer, org.apache.kafka.common.Node> liveReplicas(TopicPartition id) throws IOException {
@@ -126,7 +107,7 @@ final class MetadataParts {
         List<Integer> replicas = partition(id).get().replicaNodes();
         MetadataResponseData metadata = fetch();
         for (int replica : replicas) {
-            broker(metadata, replica).foreach(broker -> live.put(replica, broker));
+            broker(metadata, replica).ifPresent(broker -> live.put(replica, broker));
         }
         return live;
     }

@@ -1,7 +1,5 @@
 package kedge;
 
-import static scala.jdk.javaapi.CollectionConverters.asJava;
-
 import java.io.Closeable;
 import java.io.IOException;
 import java.io.OutputStream;
@@ -43,6 +41,7 @@ final class Node {
     final KafkaConfig config;
     /** What the broker and the controller of a KRaft node share. It is null in ZooKeeper mode. */
     final SharedServer shared;
+    final Release release;
     final NodeProperties properties;
     final Metrics metrics;
     final ServerParts parts;
@@ -56,6 +55,7 @@ final class Node {
     private Node(KafkaConfig config, SharedServer shared) {
         this.config = config;
         this.shared = shared;
+        release = new Release(this);
         properties = new NodeProperties(this);
         metrics = new Metrics(this);
         parts = new ServerParts(this);
@@ -109,11 +109,11 @@ final class Node {
 
     void startController(ControllerServer controller) throws Exception {
         try {
-            Features.writeBootstrapMetadata(config, controller.bootstrapMetadata());
+            release.beforeControllerStarts(controller);
             if (isCombined()) {
                 formatFurtherLogDirectories();
             }
-            int port = properties.port(config.controllerListenerNames().head());
+            int port = properties.port(release.controllerListenerNames().get(0));
             controller.socketServerFirstBoundPortFuture().complete(port);
             start();
         } finally {
@@ -123,7 +123,7 @@ final class Node {
 
     /** The test kit formats only the first directory of a combined node. */
     private void formatFurtherLogDirectories() throws IOException {
-        for (String directory : asJava(config.logDirs())) {
+        for (String directory : release.logDirectories()) {
             Path file = Files.createDirectories(Path.of(directory)).resolve("meta.properties");
             if (!Files.exists(file)) {
                 String content = "version=1\ncluster.id=%s\nnode.id=%d\ndirectory.id=%s\n";
@@ -137,9 +137,7 @@ final class Node {
             controllerStarted.await();
         }
         start();
-        if (!usesZooKeeper()) {
-            Features.enableConsumerProtocolIfRequested(this);
-        }
+        release.afterBrokerHasStarted();
     }
 
     private synchronized void start() throws Exception {
@@ -264,7 +262,7 @@ final class Node {
     Optional<Node> anyBroker() {
         return BY_SERVER.values().stream()
                 .filter(node -> node.isBroker() && node.isReady() && !node.usesZooKeeper())
-                .filter(node -> node.shared.controllerQuorumVotersFuture() == shared.controllerQuorumVotersFuture())
+                .filter(node -> node.shared.clusterId().equals(shared.clusterId()))
                 .findFirst();
     }
 }

@@ -1,24 +1,17 @@
 package kedge;
 
-import static scala.jdk.javaapi.CollectionConverters.asJava;
-
 import java.io.IOException;
-import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Properties;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
-import kafka.cluster.EndPoint;
 import kafka.server.KafkaConfig;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.config.types.Password;
-import org.apache.kafka.common.network.ListenerName;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
 
 /** The properties file of a node: the test's configuration, with the changes that a separate process needs. */
@@ -27,10 +20,9 @@ final class NodeProperties {
     private static final String HARNESS_USER = "harness";
     private static final String PRINCIPAL_BUILDER = "principal.builder.class";
     private static final String AUTHORIZER = "authorizer.class.name";
-    private static final AtomicInteger PORTS = new AtomicInteger();
 
-    final int adminPort = nextPort();
-    private final int harnessPort = nextPort();
+    final int adminPort = Ports.next();
+    private final int harnessPort = Ports.next();
     private final Node node;
     private final KafkaConfig config;
     /** The port of each listener. Port 0 is replaced once, so that a node keeps its ports when it restarts. */
@@ -39,14 +31,9 @@ final class NodeProperties {
     NodeProperties(Node node) {
         this.node = node;
         config = node.config;
-        for (EndPoint listener : asJava(config.listeners())) {
-            ports.put(listener.listenerName().value(), listener.port() == 0 ? nextPort() : listener.port());
+        for (Listener listener : node.release.listeners()) {
+            ports.put(listener.name(), Ports.of(node.release.portOwner(), listener));
         }
-    }
-
-    /** Each JVM has its own network namespace, so every port below the ephemeral range is free. */
-    private static int nextPort() {
-        return 12_000 + PORTS.getAndIncrement() % 20_000;
     }
 
     int port(String listener) {
@@ -74,23 +61,19 @@ final class NodeProperties {
 
     /** The port of a broker listener that needs neither authentication nor ACLs, or null. */
     private Integer openPort() {
-        return asJava(config.listeners()).stream()
-                .filter(listener -> listener.securityProtocol() == SecurityProtocol.PLAINTEXT && !hasAuthorizer())
-                .map(listener -> listener.listenerName().value())
-                .filter(name -> !config.controllerListenerNames().contains(name))
+        return node.release.listeners().stream()
+                .filter(listener -> listener.protocol() == SecurityProtocol.PLAINTEXT && !hasAuthorizer())
+                .map(Listener::name)
+                .filter(name -> !node.release.controllerListenerNames().contains(name))
                 .map(ports::get)
                 .findFirst()
                 .orElse(null);
     }
 
-    List<EndPoint> advertisedListeners() {
-        List<EndPoint> advertised = new ArrayList<>();
-        for (EndPoint listener : asJava(config.effectiveAdvertisedBrokerListeners())) {
-            ListenerName name = listener.listenerName();
-            int port = listener.port() == 0 ? port(name.value()) : listener.port();
-            advertised.add(new EndPoint(listener.host(), port, name, listener.securityProtocol()));
-        }
-        return advertised;
+    List<Listener> advertisedListeners() {
+        return node.release.advertisedListeners().stream()
+                .map(listener -> listener.port() == 0 ? listener.on(port(listener.name())) : listener)
+                .toList();
     }
 
     Properties build() throws Exception {
@@ -101,7 +84,8 @@ final class NodeProperties {
             }
         });
         file.put("kedge.admin.listen", "127.0.0.1:" + adminPort);
-        if (!node.usesZooKeeper()) {
+        // A dynamic quorum has no voters in its file.
+        if (!node.usesZooKeeper() && !voters().isEmpty()) {
             file.put("controller.quorum.voters", voters());
         }
         if (!node.isBroker() && !file.containsKey("log.dir")) {
@@ -138,30 +122,29 @@ final class NodeProperties {
     private void addListeners(Properties file) throws IOException {
         Map<String, Integer> boundPorts = new LinkedHashMap<>(ports);
         Map<String, String> protocols = new LinkedHashMap<>();
-        asJava(config.effectiveListenerSecurityProtocolMap())
-                .forEach((listener, protocol) -> protocols.put(listener.value(), protocol.name));
+        node.release.securityProtocols().forEach((listener, protocol) -> protocols.put(listener.value(), protocol.name));
 
         // This Java plugin derives the principal from the listener. Here, a relay authenticates the clients instead.
         if (original(PRINCIPAL_BUILDER).endsWith("AbstractAuthorizerIntegrationTest$PrincipalBuilder")) {
             file.remove(PRINCIPAL_BUILDER);
             append(file, "super.users", ";", "User:ANONYMOUS");
             if (ports.containsKey("CLIENT")) {
-                boundPorts.put("CLIENT", nextPort());
+                boundPorts.put("CLIENT", Ports.next());
                 node.own(new Relay(ports.get("CLIENT"), boundPorts.get("CLIENT"), "client"));
                 requireSaslPlain(file, protocols, "CLIENT", "client");
             }
         }
 
         file.remove("listeners");
-        for (EndPoint listener : asJava(config.listeners())) {
-            append(file, "listeners", ",", address(listener, boundPorts.get(listener.listenerName().value())));
+        for (Listener listener : node.release.listeners()) {
+            append(file, "listeners", ",", listener.on(boundPorts.get(listener.name())).toString());
         }
         if (!node.isBroker()) {
             return;
         }
         file.remove("advertised.listeners");
-        for (EndPoint listener : advertisedListeners()) {
-            append(file, "advertised.listeners", ",", address(listener, listener.port()));
+        for (Listener listener : advertisedListeners()) {
+            append(file, "advertised.listeners", ",", listener.toString());
         }
         if (openPort() == null) {
             append(file, "listeners", ",", HARNESS_LISTENER + "://localhost:" + harnessPort);
@@ -181,10 +164,6 @@ final class NodeProperties {
         file.put(prefix + "connections.max.reauth.ms", "0");
         String option = "user_" + user + "=" + Connection.PASSWORD;
         file.put(prefix + "plain.sasl.jaas.config", module + " required " + option + ";");
-    }
-
-    private static String address(EndPoint listener, int port) {
-        return listener.listenerName().value() + "://" + Objects.toString(listener.host(), "") + ":" + port;
     }
 
     private static void append(Properties file, String key, String separator, String value) {

@@ -1,7 +1,6 @@
 package kedge;
 
 import java.io.IOException;
-import java.util.List;
 import java.util.Set;
 import javassist.CannotCompileException;
 import javassist.ClassPool;
@@ -33,14 +32,15 @@ public final class Patcher {
         patcher.isolateTests();
         patcher.sendCallsBeforeClose();
         patcher.resolveTopicsBeforeFirstAssignment();
-        patcher.copyActiveTasks();
+        ReleasePatches.forBothPrograms(patcher);
         if (arguments[1].equals("kedge")) {
             patcher.replaceServers();
+            ReleasePatches.forKedge(patcher);
         }
     }
 
     private void replaceServers() throws CannotCompileException, IOException, NotFoundException {
-        for (String name : List.of("KafkaServer", "BrokerServer", "ControllerServer")) {
+        for (String name : ReleasePatches.SERVERS) {
             CtClass server = pool.get("kafka.server." + name);
             for (CtMethod method : server.getDeclaredMethods()) {
                 if (needsRunningServer(name, method)) {
@@ -53,9 +53,7 @@ public final class Patcher {
         client.getDeclaredMethod("maybeThrottle").insertBefore("kedge.Hooks.responseReceived($1);");
         client.writeFile(output);
 
-        CtClass utilities = pool.get("kafka.utils.TestUtils$");
-        // It has been written once already.
-        utilities.defrost();
+        CtClass utilities = open("kafka.utils.TestUtils$");
         CtClass[] parameters = pool.get(new String[] {"kafka.server.KafkaBroker", "java.lang.String"});
         utilities.getDeclaredMethod("totalMetricValue", parameters).setBody("return kedge.Hooks.totalMetricValue($$);");
         utilities.writeFile(output);
@@ -72,13 +70,10 @@ public final class Patcher {
 
     /** Lets {@link Recorder} see failed assertions, and keeps a failed test from failing the tests after it. */
     private void isolateTests() throws CannotCompileException, IOException, NotFoundException {
-        // These two look for threads that an earlier test has left behind.
-        replaceBody("kafka.utils.TestUtils$", "verifyNoUnexpectedThreads", "{}");
-        replaceBody("kafka.test.junit.ClusterTestExtensions", "afterEach", "{}");
         String failureBuilder = "org.junit.jupiter.api.AssertionFailureBuilder";
         replaceBody(failureBuilder, "buildAndThrow", "kedge.Hooks.assertionFailed(build());");
 
-        CtClass exit = pool.get("org.apache.kafka.common.utils.Exit");
+        CtClass exit = pool.get(ReleasePatches.EXIT);
         exit.instrument(new ExprEditor() {
             @Override
             public void edit(MethodCall call) throws CannotCompileException {
@@ -106,7 +101,7 @@ public final class Patcher {
      * patched consumer waits until it knows at least one of the topics. An assignment that is really empty still reaches the listener.
      */
     private void resolveTopicsBeforeFirstAssignment() throws CannotCompileException, IOException, NotFoundException {
-        CtClass membership = pool.get("org.apache.kafka.clients.consumer.internals.MembershipManagerImpl");
+        CtClass membership = pool.get(ReleasePatches.MEMBERSHIP);
         membership.getDeclaredMethod("maybeReconcile").insertBefore("""
                 if (currentAssignment.isNone()
                         && !currentTargetAssignment.partitions.isEmpty()
@@ -116,19 +111,25 @@ public final class Patcher {
         membership.writeFile(output);
     }
 
-    /**
-     * The processing threads of Kafka Streams iterate over the active tasks after the lock is released. If the stream thread adds or removes
-     * a task meanwhile, they die of a {@code ConcurrentModificationException}.
-     */
-    private void copyActiveTasks() throws CannotCompileException, IOException, NotFoundException {
-        String copy = "return new java.util.ArrayList(activeTasksPerId.values());";
-        replaceBody("org.apache.kafka.streams.processor.internals.Tasks", "activeTasks", copy);
-    }
-
-    private void replaceBody(String className, String method, String body)
+    void replaceBody(String className, String method, String body)
             throws CannotCompileException, IOException, NotFoundException {
-        CtClass patched = pool.get(className);
+        CtClass patched = open(className);
         patched.getDeclaredMethod(method).setBody(body);
         patched.writeFile(output);
+    }
+
+    /** Adds code to the end of a method. */
+    void append(String className, String method, String code)
+            throws CannotCompileException, IOException, NotFoundException {
+        CtClass patched = open(className);
+        patched.getDeclaredMethod(method).insertAfter(code);
+        patched.writeFile(output);
+    }
+
+    /** A class that can be changed, even if it has been written before. */
+    private CtClass open(String className) throws NotFoundException {
+        CtClass patched = pool.get(className);
+        patched.defrost();
+        return patched;
     }
 }

@@ -5,6 +5,7 @@ import static java.util.concurrent.CompletableFuture.completedFuture;
 import java.io.IOException;
 import java.lang.reflect.Field;
 import java.util.List;
+import java.util.Optional;
 import org.apache.kafka.clients.admin.ScramMechanism;
 import org.apache.kafka.common.acl.AclBinding;
 import org.apache.kafka.common.acl.AclBindingFilter;
@@ -30,6 +31,7 @@ import org.apache.kafka.common.security.token.delegation.TokenInformation;
 import org.apache.kafka.security.CredentialProvider;
 import org.apache.kafka.server.authorizer.AclCreateResult;
 import org.apache.kafka.server.authorizer.AclDeleteResult;
+import org.apache.kafka.server.authorizer.Authorizer;
 
 /** A broker's authorizer and its caches of credentials, answered with admin requests. */
 final class SecurityParts {
@@ -39,7 +41,11 @@ final class SecurityParts {
         this.node = node;
     }
 
-    Object authorizer(Call call) throws IOException {
+    Optional<Authorizer> authorizer() {
+        return Optional.ofNullable(node.properties.hasAuthorizer() ? Call.standIn(Authorizer.class, this::answer) : null);
+    }
+
+    private Object answer(Call call) throws IOException {
         return switch (call.method()) {
             case "acls" -> acls(call.argument(0));
             case "createAcls" -> createAcls(call.argument(1)).stream().map(it -> completedFuture(result(it))).toList();

@@ -10,6 +10,7 @@
  *   <li>{@link kedge.Node} is the process behind a server object, and {@link kedge.NodeProperties} is its file.
  *   <li>Tests also read the internals of a server, such as its metadata cache. {@link kedge.ServerParts} answers those
  *       calls from Kedge's responses, metrics and files. Any other call fails with {@link kedge.NeedsJvm}.
+ *   <li>{@link kedge.Release} and {@link kedge.ReleasePatches} exist once for each release of Kafka, in its directory.
  * </ul>
  */
 package kedge;

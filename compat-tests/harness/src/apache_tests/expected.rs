@@ -21,7 +21,7 @@ pub enum Kind {
     Limit,
     /// The test works only with a broker in its own JVM.
     Jvm,
-    /// The test is not run, because its result depends on timing or chance.
+    /// The test is not run, because its result depends on timing or chance, or because it needs share or streams groups.
     NotRun,
 }
 
@@ -106,14 +106,6 @@ impl ExpectedFailures {
             list.assertions.extend(assertions);
         }
         Ok(list)
-    }
-
-    /// The list of this repository.
-    ///
-    /// # Panics
-    /// If it is malformed, which a fast test rules out.
-    pub fn of_kedge() -> ExpectedFailures {
-        ExpectedFailures::parse(include_str!("../../../apache-tests/expected-failures.yaml")).expect("a valid list")
     }
 
     /// The tests that must not be run.

@@ -4,42 +4,17 @@
 
 mod expected;
 mod run;
+mod suite;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, fmt::Write as _};
+use std::collections::BTreeMap;
 
 use serde::Deserialize;
 
 pub use expected::{ExpectedFailures, Kind};
 pub use run::Run;
-
-/// The counts that `docs/compatibility.md` shows. A complete run that passes records them.
-pub const RECORDED_COUNTS: &str = include_str!("../../../apache-tests/counts.md");
-/// The same for each [half](half_of) of the classes.
-pub const RECORDED_COUNTS_OF_HALVES: [&str; 2] =
-    [include_str!("../../../apache-tests/counts-0.md"), include_str!("../../../apache-tests/counts-1.md")];
-const CLASSES: &str = include_str!("../../../apache-tests/classes.txt");
-
-fn classes_with_package() -> impl Iterator<Item = (&'static str, &'static str)> {
-    CLASSES.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.rsplit_once('.'))
-}
-
-/// The names of all classes, without their packages, in the order in which they start.
-pub fn classes() -> impl Iterator<Item = &'static str> {
-    classes_with_package().map(|(_, class)| class)
-}
-
-/// 0 or 1: the half of the classes that has this test. The whole suite takes too long for one part of `scripts/test.sh --long`.
-pub fn half_of(test: &str) -> usize {
-    classes().position(|class| includes(class, test)).unwrap_or(0) % 2
-}
-
-/// Puts the package before `Class` or `Class#method`. Returns `None` if [`classes`] does not have the class.
-pub fn qualified(test: &str) -> Option<String> {
-    let (package, _) = classes_with_package().find(|(_, class)| includes(class, test))?;
-    Some(format!("{package}.{test}"))
-}
+pub use suite::Suite;
 
 /// The kind of cluster that a test has started.
 #[derive(Clone, Copy, Debug, Deserialize, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,6 +28,17 @@ pub enum Mode {
     Combined,
     /// The test has started no node.
     None,
+}
+
+impl Mode {
+    fn heading(self) -> &'static str {
+        match self {
+            Mode::ZooKeeper => "ZooKeeper",
+            Mode::KRaft => "KRaft",
+            Mode::Combined => "KRaft with combined nodes",
+            Mode::None => "No node",
+        }
+    }
 }
 
 /// One line of a class's `results.jsonl`.
@@ -101,8 +87,9 @@ pub enum Problem {
 }
 
 /// The outcome of a run.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct Verdict {
+    suite: &'static Suite,
     /// The run passes if there are none.
     pub problems: Vec<Problem>,
     /// The number of tests by half, outcome and mode. The outcome is `None` for a test that has passed.
@@ -111,12 +98,19 @@ pub struct Verdict {
 
 impl Verdict {
     /// Judges the results of the `selected` tests, each of which is `Class` or `Class#method`.
-    pub fn of(selected: &[&str], results: &[TestResult], expected: &ExpectedFailures) -> Verdict {
-        let mut verdict = Verdict::default();
+    pub fn of(
+        suite: &'static Suite,
+        selected: &[&str],
+        results: &[TestResult],
+        expected: &ExpectedFailures,
+    ) -> Verdict {
+        let mut verdict = Verdict { suite, problems: Vec::new(), counts: BTreeMap::new() };
         for result in results {
             verdict.problems.extend(result.panics.iter().cloned().map(Problem::Panic));
             match judge(result, expected) {
-                Ok(outcome) => *verdict.counts.entry((half_of(&result.test), outcome, result.mode)).or_default() += 1,
+                Ok(outcome) => {
+                    *verdict.counts.entry((suite.half_of(&result.test), outcome, result.mode)).or_default() += 1
+                }
                 Err(problem) => verdict.problems.push(problem),
             }
         }
@@ -127,21 +121,23 @@ impl Verdict {
         verdict
     }
 
-    /// The counts of one [half](half_of) of the classes.
+    /// The counts of one [half](Suite::half_of) of the classes.
     pub fn half(&self, half: usize) -> Verdict {
         let counts = self.counts.clone().into_iter().filter(|((of_half, ..), _)| *of_half == half).collect();
-        Verdict { problems: Vec::new(), counts }
+        Verdict { suite: self.suite, problems: Vec::new(), counts }
     }
 
     /// The number of tests that have started a node and passed.
     pub fn passed(&self) -> usize {
-        self.row(None).iter().sum()
+        self.row(None).sum()
     }
 
     /// The counts as a Markdown table.
     pub fn table(&self) -> String {
-        let mut table =
-            "| Result | ZooKeeper | KRaft | KRaft with combined nodes | Total |\n|---|---|---|---|---|\n".to_owned();
+        let line = |cells: Vec<String>| format!("| {} |\n", cells.join(" | "));
+        let modes = self.suite.modes.iter().map(|mode| mode.heading());
+        let mut table = line(["Result"].into_iter().chain(modes).chain(["Total"]).map(str::to_owned).collect());
+        table += &("|---".repeat(self.suite.modes.len() + 2) + "|\n");
         for (outcome, label) in [
             (None, "**Passed**"),
             (Some(Kind::Wording), "Passed, except for the wording of an error message"),
@@ -149,16 +145,17 @@ impl Verdict {
             (Some(Kind::Limit), "Failed on a feature that Kedge does not have"),
             (Some(Kind::Jvm), "Cannot finish, because it needs the JVM's internals, JMX or a mock clock"),
         ] {
-            let [zookeeper, kraft, combined] = self.row(outcome);
-            let total = zookeeper + kraft + combined;
-            writeln!(table, "| {label} | {zookeeper} | {kraft} | {combined} | {total} |").expect("a string grows");
+            let counts = self.row(outcome).chain([self.row(outcome).sum()]).map(|count| count.to_string());
+            table += &line([label.to_owned()].into_iter().chain(counts).collect());
         }
         table
     }
 
-    fn row(&self, outcome: Option<Kind>) -> [usize; 3] {
-        [Mode::ZooKeeper, Mode::KRaft, Mode::Combined]
-            .map(|mode| (0..2).filter_map(|half| self.counts.get(&(half, outcome, mode))).sum())
+    fn row(&self, outcome: Option<Kind>) -> impl Iterator<Item = usize> {
+        self.suite
+            .modes
+            .iter()
+            .map(move |&mode| (0..2).filter_map(|half| self.counts.get(&(half, outcome, mode))).sum())
     }
 }
 

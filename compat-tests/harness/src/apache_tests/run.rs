@@ -10,9 +10,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::{ClassPath, HostNetwork, KedgeProcess, ManagedProcess, Parts, TestSite};
+use kedge_real_parts::{HostNetwork, KedgeProcess, ManagedProcess, Parts, TestSite};
 
-use super::{ExpectedFailures, TestResult, Verdict, qualified};
+use super::{ExpectedFailures, Suite, TestResult, Verdict};
 use crate::network::NoNamespaces;
 
 const BUILD_DEADLINE: Duration = Duration::from_secs(120);
@@ -40,6 +40,8 @@ const JVM_FLAGS: &[&str] = &[
 /// What to run, and how.
 #[derive(Clone, Copy, Debug)]
 pub struct Run<'a> {
+    /// The release of Apache Kafka whose tests these are.
+    pub suite: &'static Suite,
     /// Each is `Class` or `Class#method`, with a class of `classes.txt`.
     pub tests: &'a [&'a str],
     /// How many classes run at the same time.
@@ -64,13 +66,13 @@ impl Run<'_> {
             return Err(NoNamespaces(reason.to_owned()));
         }
         let output = site.unique_directory("results").unwrap();
-        let expected = ExpectedFailures::of_kedge();
+        let expected = self.suite.expected_failures();
         let plan = self.write_plan(site, &output, &expected);
         let class_path = self.build(site);
 
         let start = |(index, name): (usize, &String)| {
             let temporary = site.unique_directory(name).unwrap();
-            let command = runner(&class_path, &plan, &temporary);
+            let command = runner(self.suite, &class_path, &plan, &temporary);
             ManagedProcess::spawn(site, name, network.host(index).command(command)).unwrap()
         };
         let jvms: Vec<ManagedProcess> = names.iter().enumerate().map(start).collect();
@@ -80,12 +82,13 @@ impl Run<'_> {
             assert!(status.success(), "{} ended with {status}", jvm.name());
         }
         let expected = if self.against_apache { ExpectedFailures::default() } else { expected };
-        Ok(Verdict::of(self.tests, &read_results(&output), &expected))
+        Ok(Verdict::of(self.suite, self.tests, &read_results(&output), &expected))
     }
 
     /// Writes the file that `Plan.java` reads.
     fn write_plan(&self, site: &TestSite, output: &Path, expected: &ExpectedFailures) -> PathBuf {
-        let with_package = |test: &&str| qualified(test).unwrap_or_else(|| panic!("classes.txt does not have {test}"));
+        let with_package =
+            |test: &&str| self.suite.qualified(test).unwrap_or_else(|| panic!("classes.txt does not have {test}"));
         let plan = serde_json::json!({
             "kedge": fs::canonicalize(KedgeProcess::binary().unwrap()).unwrap(),
             "output": output,
@@ -103,17 +106,20 @@ impl Run<'_> {
     fn build(&self, site: &TestSite) -> String {
         let parts = Parts::locate().unwrap();
         let classes = site.unique_directory("classes").unwrap();
-        let jars = parts.class_path(ClassPath::ApacheTests3_9_2).unwrap();
-        let class_path = format!("{}:{SOURCES}:{jars}", classes.display());
+        let jars = parts.class_path(self.suite.jars).unwrap();
+        let own_sources = self.suite.directory().join("java");
+        let class_path = format!("{}:{SOURCES}:{}:{jars}", classes.display(), own_sources.display());
 
         let mut compile = Command::new(parts.javac());
         // The compiler is also the linter. The two warnings that are off concern the jars.
         compile.args(["-J-XX:TieredStopAtLevel=1", "-Xlint:all,-path,-classfile", "-Werror", "-proc:none"]);
         compile.args(["-cp", &jars, "-d"]).arg(&classes);
-        compile.args(fs::read_dir(Path::new(SOURCES).join("kedge")).unwrap().map(|file| file.unwrap().path()));
+        for sources in [Path::new(SOURCES), &own_sources] {
+            compile.args(fs::read_dir(sources.join("kedge")).unwrap().map(|file| file.unwrap().path()));
+        }
         site.run("javac", compile, BUILD_DEADLINE).unwrap().success().unwrap();
 
-        let mut patch = Command::new(parts.java(ClassPath::ApacheTests3_9_2));
+        let mut patch = Command::new(parts.java(self.suite.jars));
         patch.args(JVM_FLAGS).args(["-cp", &class_path, "kedge.Patcher"]).arg(&classes);
         patch.arg(if self.against_apache { "apache" } else { "kedge" });
         site.run("patcher", patch, BUILD_DEADLINE).unwrap().success().unwrap();
@@ -122,11 +128,11 @@ impl Run<'_> {
 }
 
 /// The command of one JVM. It is the first process of a PID namespace, so the nodes that it starts cannot outlive it.
-fn runner(class_path: &str, plan: &Path, temporary: &Path) -> Command {
+fn runner(suite: &Suite, class_path: &str, plan: &Path, temporary: &Path) -> Command {
     let mut command = Command::new("unshare");
     command
         .args(["--pid", "--kill-child", "--mount-proc"])
-        .arg(Parts::locate().unwrap().java(ClassPath::ApacheTests3_9_2))
+        .arg(Parts::locate().unwrap().java(suite.jars))
         .args(JVM_FLAGS);
     // Mockito would otherwise attach this agent through a socket that is named after the process ID.
     let agent = class_path.split(':').find(|jar| jar.contains("byte-buddy-agent")).expect("a dependency of Mockito");

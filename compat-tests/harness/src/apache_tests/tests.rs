@@ -35,7 +35,7 @@ fn as_listed() -> Vec<TestResult> {
 }
 
 fn verdict(selected: &[&str], results: &[TestResult]) -> Verdict {
-    Verdict::of(selected, results, &ExpectedFailures::parse(LIST).unwrap())
+    Verdict::of(&Suite::KAFKA_3, selected, results, &ExpectedFailures::parse(LIST).unwrap())
 }
 
 #[test]
@@ -84,9 +84,11 @@ fn a_list_that_lets_a_test_fail_in_several_ways_is_refused() {
 
 #[test]
 fn the_list_names_only_tests_of_classes_that_run() {
-    for listed in ExpectedFailures::of_kedge().tests {
-        assert!(qualified(&listed.test).is_some(), "classes.txt does not have the class of {}", listed.test);
+    for suite in Suite::ALL {
+        for listed in suite.expected_failures().tests {
+            assert!(suite.qualified(&listed.test).is_some(), "classes.txt does not have the class of {}", listed.test);
+        }
+        let simple_names: BTreeSet<_> = suite.classes().collect();
+        assert_eq!(simple_names.len(), suite.classes().count(), "results name a class without its package");
     }
-    let simple_names: BTreeSet<_> = classes().collect();
-    assert_eq!(simple_names.len(), classes().count(), "results name a class without its package");
 }

@@ -4,6 +4,7 @@ use super::{
     Cell, Matrix, Outcome, Phase,
     axes::{self, CLIENTS, FRAMEWORKS, PEERS, Route, ZOOKEEPERS},
 };
+use crate::apache_tests::Suite;
 
 /// Reasons, each once; a result has their numbers.
 #[derive(Default)]
@@ -180,7 +181,8 @@ pub fn to_markdown(matrix: &Matrix) -> String {
         format!("| {} | {} | {} |", framework.name, framework.what, notes.word(&row[0].outcome))
     });
     parts.push(("frameworks", frameworks.collect::<Vec<_>>().join("\n")));
-    parts.push(("apache-tests", crate::apache_tests::RECORDED_COUNTS.trim_end().to_owned()));
+    parts.push(("apache-tests-3", Suite::KAFKA_3.recorded_counts.trim_end().to_owned()));
+    parts.push(("apache-tests-4", Suite::KAFKA_4.recorded_counts.trim_end().to_owned()));
     let numbered = notes.0.iter().zip(1..).map(|(reason, number)| format!("{number}. {}", reason.replace('<', "&lt;")));
     parts.push(("reasons", numbered.collect::<Vec<_>>().join("\n")));
     parts

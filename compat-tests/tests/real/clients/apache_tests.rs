@@ -4,7 +4,7 @@ use std::{net::TcpStream, thread::sleep, time::Duration};
 
 use kedge_harness::{
     Kedge, SOON,
-    apache_tests::{Run, Verdict},
+    apache_tests::{Run, Suite, Verdict},
     network::NoNamespaces,
     wire,
 };
@@ -12,9 +12,9 @@ use kedge_protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use kedge_real_parts::{KafkaConfig, TestSite, skipped};
 
 /// Runs the tests, and asserts that they fail only as listed. Returns `None` if this machine cannot run them.
-fn run(tests: &[&str], jvms: u8) -> Option<Verdict> {
+fn run(suite: &'static Suite, tests: &[&str], jvms: u8) -> Option<Verdict> {
     let site = TestSite::new("apache-tests").unwrap();
-    match (Run { tests, jvms, against_apache: false, keep_going: false }).execute(&site) {
+    match (Run { suite, tests, jvms, against_apache: false, keep_going: false }).execute(&site) {
         Ok(verdict) => {
             let problems: Vec<String> = verdict.problems.iter().map(ToString::to_string).collect();
             assert!(problems.is_empty(), "{}", problems.join("\n"));
@@ -47,7 +47,7 @@ fn a_sample_fails_only_as_listed() {
         "PlaintextAdminIntegrationTest#testIncrementalAlterConfigsDeleteBrokerConfigs",
         "TopicCommandIntegrationTest#testCreateAlterTopicWithRackAware",
     ];
-    run(&sample, 1);
+    run(&Suite::KAFKA_3, &sample, 1);
 }
 
 /// A string constant of `Authentications.java`.
@@ -102,27 +102,34 @@ fn the_harness_finds_expired_sessions_and_failed_reauthentications_in_the_log() 
 
 #[cfg(feature = "long")]
 mod all_classes {
-    use kedge_harness::apache_tests::{RECORDED_COUNTS_OF_HALVES, Run, classes, half_of};
+    use kedge_harness::apache_tests::{Run, Suite};
 
-    fn assert_fails_only_as_listed(half: usize) {
-        let classes = Vec::from_iter(classes().filter(|class| half_of(class) == half));
-        if let Some(verdict) = super::run(&classes, Run::JVMS) {
-            assert_eq!(
-                verdict.table(),
-                RECORDED_COUNTS_OF_HALVES[half],
-                "`cargo xtask apache-tests` records the counts"
-            );
-            assert!(verdict.passed() >= 900);
+    fn assert_fails_only_as_listed(suite: &'static Suite, half: usize, at_least: usize) {
+        let classes = Vec::from_iter(suite.classes().filter(|class| suite.half_of(class) == half));
+        if let Some(verdict) = super::run(suite, &classes, Run::JVMS) {
+            let recorded = suite.recorded_counts_of_halves[half];
+            assert_eq!(verdict.table(), recorded, "`cargo xtask apache-tests` records the counts");
+            assert!(verdict.passed() >= at_least);
         }
     }
 
     #[test]
-    fn the_first_half_fails_only_as_listed() {
-        assert_fails_only_as_listed(0);
+    fn the_first_half_of_3_9_fails_only_as_listed() {
+        assert_fails_only_as_listed(&Suite::KAFKA_3, 0, 900);
     }
 
     #[test]
-    fn the_second_half_fails_only_as_listed() {
-        assert_fails_only_as_listed(1);
+    fn the_second_half_of_3_9_fails_only_as_listed() {
+        assert_fails_only_as_listed(&Suite::KAFKA_3, 1, 900);
+    }
+
+    #[test]
+    fn the_first_half_of_4_4_fails_only_as_listed() {
+        assert_fails_only_as_listed(&Suite::KAFKA_4, 0, 400);
+    }
+
+    #[test]
+    fn the_second_half_of_4_4_fails_only_as_listed() {
+        assert_fails_only_as_listed(&Suite::KAFKA_4, 1, 400);
     }
 }

@@ -518,10 +518,8 @@ codes! {
         "The quorum changed while the command ran. The reason is shown with the code.",
         "Run kedge handover status, and then run the command again.";
     pub DYNAMIC_QUORUM 825 Block, "a dynamic quorum",
-        "A handover, a migration and an undo need static voters (kraft.version 0). A dynamic quorum cannot become \
-         static again.",
-        "To switch the controllers to Apache Kafka, follow docs/controllers.md. The cluster cannot return to ZooKeeper. \
-         If an undo has begun, run kedge migrate undo --cancel.";
+        "A migration and an undo need static voters (kraft.version 0). A dynamic quorum cannot become static again.",
+        "The cluster cannot return to ZooKeeper. If an undo has begun, run kedge migrate undo --cancel.";
     pub OFFLINE_RUNNING 901 Block, "brokers that are still running",
         "The offline conversion needs a stopped cluster. A broker that was killed stays registered until its \
          ZooKeeper session expires.",

@@ -159,6 +159,8 @@ impl Lifecycle {
                 biased;
                 _ = stop.wait_for(|stopping| *stopping) => return,
                 _ = sleep(self.heartbeat_interval) => {}
+                // The controller places replicas by what the last heartbeat said.
+                () = self.replicas.cordon_changed() => {}
             }
             if let Err(error) = self.beat(false, false).await {
                 warn!(%error, "[BrokerLifecycleManager] heartbeat failed");

@@ -162,6 +162,8 @@ kafka_config! {
         controller_quorum_election_timeout_ms: i32 = "controller.quorum.election.timeout.ms", "1000", at_least(1), ReadOnly;
         /// Silence of a leader after which a voter stands for election, or up to a fifth more.
         controller_quorum_fetch_timeout_ms: i32 = "controller.quorum.fetch.timeout.ms", "2000", at_least(1), ReadOnly;
+        /// Whether a controller that observes a dynamic quorum asks to become a voter.
+        controller_quorum_auto_join_enable: bool = "controller.quorum.auto.join.enable", "false", ANY, ReadOnly;
         /// Requests between voters.
         controller_quorum_request_timeout_ms: i32 = "controller.quorum.request.timeout.ms", "2000", at_least(1), ReadOnly;
         /// Bytes of records after which a snapshot is taken.

@@ -40,12 +40,15 @@ pub fn creatable(config: &KafkaConfig, topic_name: &str) -> CreatableTopic {
 
 /// Why an internal topic cannot be created now: fewer brokers are alive than it has replicas. The words are Apache's, which runbooks
 /// look for (`AutoTopicCreationManager` up to Kafka 3.x, `KafkaApis` before).
+///
+/// A quorum places replicas on fenced brokers too, so there every registered broker counts.
 pub fn shortage(config: &KafkaConfig, image: &Image, topic_name: &str) -> Option<String> {
     if !is_internal(topic_name) {
         return None;
     }
     let replication_factor = creatable(config, topic_name).replication_factor;
-    let alive = image.cluster.brokers.values().filter(|broker| !broker.fenced).count();
+    let alive =
+        image.cluster.brokers.values().filter(|broker| !broker.fenced || !image.dialect.unregister_on_loss).count();
     let is_short = i64::try_from(alive).unwrap_or(i64::MAX) < i64::from(replication_factor);
     let (topic, key) = match topic_name {
         GROUP_METADATA_TOPIC => ("offsets", "offsets.topic.replication.factor"),
@@ -108,7 +111,9 @@ mod tests {
             "{told}"
         );
         assert_eq!(shortage(&config, &image, "orders"), None);
-        config.offsets_topic_replication_factor = 1;
+        config.offsets_topic_replication_factor = 2;
+        assert!(shortage(&config, &image, GROUP_METADATA_TOPIC).is_some());
+        image.dialect = Dialect::kraft(kedge_metadata_state::MetadataVersion::LATEST);
         assert_eq!(shortage(&config, &image, GROUP_METADATA_TOPIC), None);
     }
 }

@@ -233,8 +233,13 @@ impl RequestContext {
 
     /// All that the sender may do with the resource, a bit for each operation's code (KIP-430).
     pub fn authorized_operations(&self, resource: Resource<'_>) -> i32 {
-        let operations = resource.resource_type().operations().iter();
-        let allowed = operations.filter(|operation| self.authorizer.would_authorize(self, **operation, resource));
+        self.authorized_among(resource.resource_type().operations(), resource)
+    }
+
+    /// The same for these operations alone.
+    pub fn authorized_among(&self, operations: &[Operation], resource: Resource<'_>) -> i32 {
+        let allowed =
+            operations.iter().filter(|operation| self.authorizer.would_authorize(self, **operation, resource));
         allowed.fold(0, |bits, operation| bits | (1 << operation.code()))
     }
 

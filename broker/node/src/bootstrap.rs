@@ -91,19 +91,18 @@ impl Bootstrap {
         found.map_or_else(|| Ok(Bootstrap::default()), |(snapshot, path)| decode(&snapshot, &path))
     }
 
-    /// The same for a controller whose metadata log has this image. The file is not used once the log has a `metadata.version`.
-    pub fn read_if_needed(metadata_log_dir: &Path, image: &Image) -> Result<Bootstrap, BootstrapError> {
-        match (Bootstrap::read(metadata_log_dir), image.features.metadata_version) {
-            (
-                Err(BootstrapError::Damaged { path, problem } | BootstrapError::Unsupported { path, what: problem }),
-                Some(metadata_version),
-            ) => {
+    /// The same for a controller. The file is not used if the cluster's metadata log exists already.
+    pub fn read_if_needed(metadata_log_dir: &Path, has_log: bool) -> Result<Bootstrap, BootstrapError> {
+        match Bootstrap::read(metadata_log_dir) {
+            Err(BootstrapError::Damaged { path, problem } | BootstrapError::Unsupported { path, what: problem })
+                if has_log =>
+            {
                 tracing::warn!(
                     "ignoring {path}: {problem}. The metadata log exists already, so you can delete this file"
                 );
-                Ok(Bootstrap::at(metadata_version))
+                Ok(Bootstrap::default())
             }
-            (read, _) => read,
+            read => read,
         }
     }
 
@@ -202,8 +201,9 @@ fn decode(snapshot: &[u8], path: &str) -> Result<Bootstrap, BootstrapError> {
                 }
                 MetadataRecord::FeatureLevel(level) => {
                     return Err(unsupported(format!(
-                        "feature {} at level {} is not supported",
-                        level.name, level.feature_level
+                        "feature {name} at level {} is not supported; format the directory with --feature {name}=0",
+                        level.feature_level,
+                        name = level.name
                     )));
                 }
                 MetadataRecord::UserScramCredential(user) => scram_users.push(user),
@@ -305,22 +305,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join(BOOTSTRAP_CHECKPOINT);
         std::fs::write(&file, Bootstrap::default().encode(5)).unwrap();
-        let mut image = Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::MIN));
-        let older = Some(MetadataVersion::KAFKA_3_9);
-        for (level, is_kept) in [(None, true), (Some(MetadataVersion::LATEST), true), (older, false), (older, false)] {
-            image.features.metadata_version = level;
-            Bootstrap::remove_if_newer(dir.path(), &image).unwrap();
-            assert_eq!(file.exists(), is_kept, "{level:?}");
-        }
+        assert!(matches!(Bootstrap::read_if_needed(dir.path(), false), Err(BootstrapError::Damaged { .. })));
+        Bootstrap::read_if_needed(dir.path(), true).unwrap();
     }
 
     #[test]
-    fn a_damaged_file_stops_only_a_controller_without_metadata() {
+    fn the_snapshot_at_offset_0_comes_first_if_it_has_records() {
         let dir = tempfile::tempdir().unwrap();
-        std::fs::write(dir.path().join(BOOTSTRAP_CHECKPOINT), "").unwrap();
-        let mut image = Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::LATEST));
-        assert!(matches!(Bootstrap::read_if_needed(dir.path(), &image), Err(BootstrapError::Damaged { .. })));
-        image.features.metadata_version = Some(MetadataVersion::MIN);
-        assert_eq!(Bootstrap::read_if_needed(dir.path(), &image).unwrap().metadata_version, MetadataVersion::MIN);
+        let (in_file, in_snapshot) = (Bootstrap::at(MetadataVersion::MIN), Bootstrap::at(MetadataVersion::KAFKA_3_9));
+        std::fs::write(dir.path().join(BOOTSTRAP_CHECKPOINT), in_file.encode(1)).unwrap();
+        initial_voters::write(dir.path(), &std::iter::empty().collect(), 1).unwrap();
+        assert_eq!(Bootstrap::read(dir.path()).unwrap(), in_file);
+        std::fs::write(initial_voters::path(dir.path()), in_snapshot.encode(1)).unwrap();
+        assert_eq!(Bootstrap::read(dir.path()).unwrap(), in_snapshot);
     }
 }

@@ -185,6 +185,8 @@ pub struct ReplicaManager {
     directory_moves: Arc<DirectoryMoves>,
     /// Incremental fetch sessions of consumers and followers.
     fetch_sessions: Mutex<FetchSessions>,
+    /// Wakes the task that sends the heartbeats.
+    cordon_changed: tokio::sync::Notify,
     /// The first image decides which logs are strays.
     has_image: AtomicBool,
     /// The metadata has assigned partitions to this broker before. From then on, a partition that arrives with epochs
@@ -245,6 +247,7 @@ impl ReplicaManager {
         let leaders =
             ConnectionPool::new(context.connector.clone(), &config.inter_broker_listener_name, RELAY_CLIENT_ID);
         ReplicaManager {
+            cordon_changed: Default::default(),
             fetch_sessions: Mutex::new(FetchSessions::new(
                 config.fetch_session_slots,
                 random_seed(),

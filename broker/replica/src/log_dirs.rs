@@ -97,6 +97,11 @@ pub(crate) fn cordon(logs: &kedge_log::LogManager, config: &crate::ReplicaConfig
 }
 
 impl ReplicaManager {
+    /// Completes when the cordoned directories have changed since the last call. Only one task may wait for this.
+    pub async fn cordon_changed(&self) {
+        self.cordon_changed.notified().await;
+    }
+
     /// Moves a replica to a log directory, named by its absolute path. One that is not here yet will be made there:
     /// REPLICA_NOT_AVAILABLE says so.
     pub fn alter_log_dir(&self, topic_partition: &TopicPartition, directory: &Path) -> Result<(), ErrorCode> {

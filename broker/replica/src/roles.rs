@@ -582,7 +582,11 @@ impl ReplicaManager {
         if is_default_touched {
             self.context.throttles.set_rates(image, self.config.broker_id);
             self.logs.set_defaults(self.log_config(image, None));
+            let cordoned = self.logs.cordoned_directories();
             crate::log_dirs::cordon(&self.logs, &self.config, image);
+            if cordoned != self.logs.cordoned_directories() {
+                self.cordon_changed.notify_one();
+            }
             for line in dynamic_configs::without_effect(old, image, self.config.broker_id) {
                 warn!("[Config] {line}");
             }

@@ -24,7 +24,7 @@ pub struct Described {
 }
 
 impl Described {
-    pub(crate) fn parse(status: &str) -> Described {
+    pub fn parse(status: &str) -> Described {
         let field = |name: &str| -> Value {
             serde_json::from_str(status.lines().find_map(|line| line.strip_prefix(name)).unwrap()).unwrap()
         };

@@ -45,6 +45,7 @@ impl Handover {
         let (voter_ids, broker_ids) = (with_role("controller"), with_role("broker"));
         let voters = nodes.iter().map(|node| node.config().voters()).find(|voters| !voters.is_empty());
         let addresses = voters.unwrap_or_default().split(',').filter_map(|voter| Some(voter.split_once('@')?.1));
+        let dynamic = nodes.iter().find_map(|it| it.config().properties().get("controller.quorum.bootstrap.servers"));
         Handover {
             site: site.clone(),
             cluster_id: cluster_id.to_owned(),
@@ -52,7 +53,7 @@ impl Handover {
             login: None,
             voter_ids,
             broker_ids,
-            controllers: addresses.collect::<Vec<_>>().join(","),
+            controllers: dynamic.map_or_else(|| addresses.collect::<Vec<_>>().join(","), str::to_owned),
             nodes,
         }
     }

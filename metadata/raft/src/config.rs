@@ -1,20 +1,23 @@
 //! How a voter is started, and why it may not start.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
 };
 
-use kedge_metadata_state::{Uuid, voters::VoterEndpoint};
+use kedge_metadata_state::{
+    Uuid,
+    voters::{VoterEndpoint, VoterSet},
+};
 
 use crate::{
     Clock,
     core::Retention,
     crash_points::CrashPoints,
-    transport::RaftTransport,
+    transport::{RaftTransport, Target},
     wal::{WalError, WriteThread},
 };
 
@@ -157,8 +160,23 @@ impl RaftNodeConfig {
         self.dir().join(kedge_files::names::RAFT_LOG_DIR)
     }
 
-    pub(crate) fn other_voters(&self) -> impl Iterator<Item = i32> + Clone {
-        self.voter_ids.iter().copied().filter(|voter_id| *voter_id != self.node_id)
+    /// The voters apart from this node: those of a dynamic quorum, or else the configured ones.
+    pub(crate) fn other_voters(&self, dynamic: Option<&VoterSet>) -> BTreeMap<i32, Target> {
+        let mut voters: BTreeMap<i32, Target> = match dynamic {
+            Some(voters) => voters.iter().map(|voter| (voter.id, voter.into())).collect(),
+            None => self.voter_ids.iter().map(|id| (*id, Target::member(*id, None))).collect(),
+        };
+        voters.remove(&self.node_id);
+        voters
+    }
+
+    /// Whether this node is one of these voters, or else of the configured ones.
+    pub(crate) fn is_voter(&self, dynamic: Option<&VoterSet>) -> bool {
+        dynamic.map_or(self.voter_ids.contains(&self.node_id), |it| it.contains(self.node_id, self.directory_id))
+    }
+
+    pub(crate) fn bootstrap_targets(&self) -> impl Iterator<Item = Target> {
+        self.bootstrap_servers.iter().map(|address| Target::any_node(address))
     }
 
     /// Whether a snapshot is due after so many bytes and milliseconds since the last one.

@@ -14,10 +14,6 @@ use kedge_protocol::{
 
 use crate::{codec::CodecError, entry::BatchContent};
 
-/// Why Kedge neither follows nor continues such a log.
-pub(crate) const APACHE_DYNAMIC_QUORUM: &str =
-    "Apache Kafka runs a dynamic quorum (kraft.version 1) on this log, and Kedge can take over only a static quorum";
-
 fn encode<M: Message>(message: &M) -> Bytes {
     let mut out = Encoder::new();
     message.encode(0, &mut out).expect("version 0 carries every field we set");
@@ -50,11 +46,6 @@ pub(crate) fn append_kraft_version(batch: &mut BatchBuilder, timestamp_ms: i64) 
 /// Appends a VotersRecord.
 pub(crate) fn append_voters(batch: &mut BatchBuilder, timestamp_ms: i64, voters: &VoterSet) {
     batch.append_control(timestamp_ms, ControlType::KRaftVoters, &encode(&voters.to_record()));
-}
-
-/// Fails for the voters that were found in a log or a snapshot of Apache Kafka.
-pub(crate) fn require_static(voters: Option<VoterSet>) -> Result<(), CodecError> {
-    voters.map_or(Ok(()), |_| Err(CodecError::new("VotersRecord", APACHE_DYNAMIC_QUORUM)))
 }
 
 /// Decodes a control record. An unknown kind is an error, because its writer expects it to be obeyed.

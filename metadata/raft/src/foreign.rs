@@ -10,8 +10,8 @@
 //! ```text
 //! Kedge's to the end? ──yes──▶ start
 //!       │ no
-//!       ├─ several voters, no Raft log ──▶ a passive voter (`handover`)
-//!       ├─ several voters and a Raft log ──▶ refused: that log may have changes that Apache Kafka never saw
+//!       ├─ other voters, no Raft log ──▶ a passive voter (`handover`)
+//!       ├─ other voters and a Raft log ──▶ refused: that log may have changes that Apache Kafka never saw
 //!       └─ one voter ──▶ the image at the log's end ─▶ vote ─▶ .checkpoint ─▶ .kedge ──▶ start
 //!                                                                             from here on the log is Kedge's
 //! ```
@@ -40,6 +40,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, fs, io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use kedge_metadata_state::{
@@ -47,6 +48,7 @@ use kedge_metadata_state::{
     image::ZkMigrationState,
     loader::TransactionBuffer,
     records::{AbortTransactionRecord, MetadataRecord},
+    voters::VoterSet,
 };
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchHeader, BatchIter};
@@ -55,14 +57,14 @@ use openraft::{EntryPayload, Membership};
 use crate::{
     codec::invalid,
     config::{RaftNodeConfig, StartError},
-    control::{APACHE_DYNAMIC_QUORUM, require_static},
     core::{AppliedFile, read_applied},
     derived::DerivedLog,
     entry::{EncodedUnit, EntryBuilder},
+    members::Members,
     quorum_state::QuorumState,
     replay::{replay_from, with_sidecar},
     snapshot::{self, Point, SnapshotFiles, sidecar_records},
-    types::{Member, StoredMembership, log_id, raft_node_id},
+    types::{Member, StoredMembership, log_id, membership_of, raft_node_id},
     wal::{
         WalStore,
         recover::{RecoveredWal, recover},
@@ -134,7 +136,46 @@ pub(crate) fn check_not_migrating(image: &Image) -> Result<(), String> {
     Ok(())
 }
 
+/// Kedge keeps the first endpoint of each voter, and has only one controller listener.
+pub(crate) fn check_listener(config: &RaftNodeConfig, voters: &VoterSet) -> Result<(), String> {
+    let Some(own) = config.endpoint.as_ref().map(|endpoint| &endpoint.listener_name) else { return Ok(()) };
+    match voters.iter().find(|voter| !voter.endpoint.listener_name.eq_ignore_ascii_case(own)) {
+        Some(voter) => Err(format!(
+            "voter {} is recorded with the listener {}, but Kedge uses only {own}. Restart each Apache Kafka controller with \
+             only that one in controller.listener.names first",
+            voter.id, voter.endpoint.listener_name
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Checks that no other node can continue the log.
+fn check_is_alone(config: &RaftNodeConfig, state: &QuorumState, dynamic: Option<&VoterSet>) -> Result<(), String> {
+    let lists = match dynamic {
+        Some(voters) => vec![(voters.iter().map(|voter| voter.id).collect(), "the log")],
+        None => vec![
+            (config.voter_ids.clone(), "controller.quorum.voters"),
+            (state.voter_ids.clone(), "its quorum-state file"),
+        ],
+    };
+    if let Some((voter_ids, source)) = lists.iter().find(|(ids, _)| *ids != BTreeSet::from([config.node_id])) {
+        let why = "Kedge continues the log of a single voter, or of a voter that kedge handover has released. \
+                   Other voters could continue to use the old log";
+        return Err(format!("{source} lists the voters {voter_ids:?}. {why}"));
+    }
+    if !config.is_voter(dynamic) {
+        return Err(format!("its voter has another directory ID than {}", config.directory_id));
+    }
+    dynamic.map_or(Ok(()), |voters| check_listener(config, voters))
+}
+
 impl ForeignLog {
+    /// Whether Kedge was the only member of a dynamic quorum when it last ran here.
+    pub(crate) fn was_only_dynamic_voter(&self, config: &RaftNodeConfig) -> bool {
+        let members = self.written().map(|point| Members::new(Arc::new(point.membership.clone())));
+        members.is_some_and(|members| members.is_dynamic() && members.is_alone(config))
+    }
+
     /// The last state that Kedge has stored: `kedge-applied` or the newest snapshot, whichever includes the later Raft entry. Their offsets
     /// would not decide, because entries without records leave the offset as it is.
     fn written(&self) -> Option<&Point> {
@@ -168,20 +209,8 @@ impl ForeignLog {
     /// Makes the log Kedge's own from its end on, or says why not and changes nothing.
     pub(crate) async fn take_over(mut self, raft_log_dir: &Path, config: &RaftNodeConfig) -> Result<(), StartError> {
         let quorum_state = QuorumState::read(&self.dir).map_err(|error| self.refusal(error))?;
-        if quorum_state.voter_ids.is_empty() {
-            return Err(self.refusal(APACHE_DYNAMIC_QUORUM));
-        }
-        let alone = BTreeSet::from([config.node_id]);
-        for (voter_ids, source) in
-            [(&config.voter_ids, "controller.quorum.voters"), (&quorum_state.voter_ids, "its quorum-state file")]
-        {
-            if *voter_ids != alone {
-                let why = "Kedge continues the log of a single voter, or of a voter that kedge handover has released. \
-                           Other voters could continue to use the old log";
-                return Err(self.refusal(format!("{source} lists the voters {voter_ids:?}. {why}")));
-            }
-        }
         let (image, mut point, open_transaction) = self.read_image().map_err(|error| self.refusal(error))?;
+        check_is_alone(config, &quorum_state, point.voters.as_ref()).map_err(|why| self.refusal(why))?;
         check_not_migrating(&image).map_err(|why| self.refusal(why))?;
 
         let dir = self.dir.clone();
@@ -196,7 +225,10 @@ impl ForeignLog {
         let term = self.raise_vote(wal, &quorum_state, &point, config.node_id).await?;
         let id = log_id(term, self.highest_raft_index() + 1);
         let voter = BTreeMap::from([(raft_node_id(config.node_id), Member::default())]);
-        let membership = Membership::new(vec![voter.keys().copied().collect()], voter);
+        let membership = match &point.voters {
+            Some(voters) => membership_of(voters),
+            None => Membership::new(vec![voter.keys().copied().collect()], voter),
+        };
         (point.log_id, point.membership) = (Some(id), StoredMembership::new(Some(id), membership));
         snapshot::write(&dir, &image, &point, &config.crash_points).map_err(in_dir)?;
         tracing::info!(
@@ -237,11 +269,12 @@ impl ForeignLog {
                 "a segment in the middle of the log is damaged; Apache Kafka repairs the log when it starts",
             ));
         }
-        let (base, image) = match self.newest_checkpoint() {
+        let (base, (image, voters)) = match self.newest_checkpoint() {
             Some((id, path)) => (id, snapshot::read_checkpoint(&fs::read(path)?.into(), &[]).map_err(invalid)?),
-            None => {
-                (OffsetAndEpoch::default(), Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::LATEST)))
-            }
+            None => (
+                OffsetAndEpoch::default(),
+                (Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::LATEST)), None),
+            ),
         };
         if !(self.log.start_offset()..=self.log.end_offset()).contains(&base.end_offset) {
             let problem = format!(
@@ -253,19 +286,21 @@ impl ForeignLog {
             return Err(io::Error::other(problem));
         }
         let mut transaction = TransactionBuffer::new(base.end_offset);
-        let mut point = Point { end_offset: base.end_offset, leader_epoch: base.leader_epoch, ..Point::default() };
+        let mut point =
+            Point { end_offset: base.end_offset, leader_epoch: base.leader_epoch, voters, ..Point::default() };
         let image = replay_from(&self.log, &mut transaction, image, |header, voters, _| {
             point.end_offset = header.next_offset();
             point.leader_epoch = header.partition_leader_epoch;
             point.timestamp_ms = header.max_timestamp;
-            require_static(voters).map_err(invalid)
+            point.voters = voters.or(point.voters.take());
+            Ok(())
         })?;
-        crate::passive::log::check_features(&image)?;
+        crate::passive::log::check_features(&image, point.voters.is_some())?;
         Ok((with_sidecar(image, self.known_sidecar()?)?, point, transaction.is_in_transaction()))
     }
 
     /// The sidecar as Kedge last knew it.
-    fn known_sidecar(&self) -> io::Result<Vec<SidecarRecord>> {
+    pub(crate) fn known_sidecar(&self) -> io::Result<Vec<SidecarRecord>> {
         let mut known = match (&self.applied, self.listed.snapshots.last()) {
             (Some(file), _) if self.written() == Some(&file.point) => file.sidecar.clone(),
             (_, Some(latest)) => sidecar_records(&snapshot::load(latest)?.image),

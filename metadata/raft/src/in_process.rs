@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 
 use crate::{
     node::RaftNode,
-    transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError},
+    transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, Target, TransportError},
 };
 
 /// A voter that speaks Kafka's Raft protocol: a Kedge voter, or a test's model of Apache Kafka.
@@ -225,6 +225,11 @@ impl InProcessNetwork {
     }
 }
 
+/// The port of an address is the ID under which the node there is plugged in.
+fn plugged_as(peer: &Peer) -> i32 {
+    peer.address.as_ref().and_then(|address| address.rsplit_once(':')?.1.parse().ok()).unwrap_or(peer.node_id)
+}
+
 struct InProcessTransport {
     network: Arc<InProcessNetwork>,
     node_id: i32,
@@ -239,9 +244,7 @@ impl RaftTransport for InProcessTransport {
         request: Bytes,
         timeout: Duration,
     ) -> Result<Bytes, TransportError> {
-        // The port of an address is the ID under which the node there is plugged in.
-        let port = peer.address.as_ref().and_then(|address| address.rsplit_once(':')?.1.parse().ok());
-        let target = port.unwrap_or(peer.node_id);
+        let target = plugged_as(peer);
         let size_bytes = request.len();
         let answer = async move |node: ConnectedVoter| match node {
             ConnectedVoter::Kedge(node) => Ok(node.handle_rpc(rpc, request).await),
@@ -252,18 +255,18 @@ impl RaftTransport for InProcessTransport {
 
     async fn call_kafka(
         &self,
-        target: i32,
+        target: &Target,
         request: KafkaRequest,
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError> {
         let from = self.node_id;
         let answer = async move |node: ConnectedVoter| node.as_kafka_voter().answer(from, request).await;
-        self.network.carry(from, target, 0, timeout, answer).await
+        self.network.carry(from, plugged_as(&target.peer), 0, timeout, answer).await
     }
 
-    async fn lacks_log(&self, target: i32, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
+    async fn lacks_log(&self, target: &Peer, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
         let id = Some(id.clone());
         let answer = async move |node: ConnectedVoter| matches!(node, ConnectedVoter::Kedge(node) if node.metadata_log().id() != id);
-        self.network.carry(self.node_id, target, 0, timeout, answer).await
+        self.network.carry(self.node_id, plugged_as(target), 0, timeout, answer).await
     }
 }

@@ -33,7 +33,7 @@ pub fn encode(image: &Image, leader_epoch: i32, timestamp_ms: i64) -> Result<Byt
 
 /// Decodes a snapshot, as a voter does when it starts.
 pub fn decode(snapshot: &Bytes) -> Result<Image, CodecError> {
-    snapshot::read_checkpoint(snapshot, &[])
+    Ok(snapshot::read_checkpoint(snapshot, &[])?.0)
 }
 
 /// Creates a voter's `__cluster_metadata-0`, durably, as Apache Kafka has it. The directory must not exist. After a crash, the caller

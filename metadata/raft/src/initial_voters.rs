@@ -3,7 +3,10 @@
 //! They are in the snapshot at offset 0. Kedge writes nothing else there, like `kafka-storage.sh format` of Apache Kafka 3.9. That of 4.4
 //! adds the cluster's first records. No leader ever serves that snapshot. The first leader copies the voters into the log.
 
-use std::{io, path::{Path, PathBuf}};
+use std::{
+    io,
+    path::{Path, PathBuf},
+};
 
 use kedge_metadata_state::voters::VoterSet;
 

@@ -265,7 +265,7 @@ async fn end_joint_membership(leadership: &Leadership, raft: &Raft, shared: &Sha
     // Raft uses a membership as soon as it is appended. Wait until the latest one is applied, so that the decision below is about the
     // membership in force.
     let latest = leadership.members();
-    if latest.is_dynamic() && latest != members {
+    if latest.is_dynamic() && !latest.is_same_as(&members) {
         return false;
     }
     if !members.is_joint() {

@@ -29,7 +29,8 @@
 //!
 //! `members` says who the voters are, and `reconfiguration` changes them if the quorum is dynamic.
 //!
-//! While Apache Kafka has the quorum, the voter is `passive` instead, and openraft is stopped. `handover` changes between the two modes.
+//! While Apache Kafka has the quorum, the voter is `passive` instead, and openraft is stopped. `handover` changes between the two modes, and
+//! `generation` tells the Raft logs from before and after apart.
 //!
 //! ```text
 //! commit ─▶ EntryBuilder ─▶ openraft ─▶ wal (fsync, quorum) ─▶ core.apply ─▶ derived log ─▶ observers
@@ -66,6 +67,7 @@ pub mod entry;
 pub mod epochs;
 mod files;
 mod foreign;
+mod generation;
 mod handover;
 mod handover_calls;
 #[cfg(feature = "test-util")]
@@ -117,7 +119,7 @@ pub use rpc::refused;
 pub use scrub::{DamagedFile, ScrubStatus, Scrubs};
 pub use state_machine::{Progress, StateMachine};
 pub use store::RaftStore;
-pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, TransportError};
+pub use transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, RaftRpc, RaftTransport, Target, TransportError};
 pub use wal::WriteThread;
 
 #[cfg(test)]

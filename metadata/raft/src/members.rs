@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// See the module.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub(crate) struct Members(Arc<StoredMembership>);
 
 impl Members {
@@ -37,6 +37,11 @@ impl Members {
     /// The voter or observer with this node ID in a dynamic quorum.
     pub(crate) fn get(&self, id: i32) -> Option<&Voter> {
         self.iter().find(|member| member.id == id)
+    }
+
+    /// Whether both have the same voters and observers. After a take, voters can know one membership under different log IDs.
+    pub(crate) fn is_same_as(&self, other: &Members) -> bool {
+        self.0.membership() == other.0.membership()
     }
 
     /// Whether a change is half done, so that a commit needs a majority of both the old and the new voters.

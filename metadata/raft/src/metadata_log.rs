@@ -118,7 +118,10 @@ impl MetadataLog {
 
     /// The last VotersRecord. None at `kraft.version` 0.
     pub fn recorded_voters(&self) -> Option<VoterSet> {
-        self.openraft()?.shared.core().applied.voters.clone()
+        match self.mode() {
+            Mode::Openraft(voter) => voter.shared.core().applied.voters.clone(),
+            Mode::Passive(voter) => voter.committed().point.voters,
+        }
     }
 
     /// The newest snapshot observers may be sent to.

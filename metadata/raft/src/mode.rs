@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use kedge_metadata_state::{Image, MetadataLogId};
+use kedge_metadata_state::{Image, MetadataLogId, voters::VoterSet};
 use kedge_metadata_store::{LeaderAndEpoch, handover::VoterStatus};
 
 use crate::{openraft_voter::OpenraftVoter, passive::PassiveVoter};
@@ -31,6 +31,14 @@ impl Mode {
         match self {
             Mode::Openraft(voter) => voter.status(),
             Mode::Passive(voter) => voter.status(),
+        }
+    }
+
+    /// The voters that count on this node, whether they are committed or not. None in a static quorum, and until a new node knows them.
+    pub(crate) fn dynamic_voters(&self) -> Option<VoterSet> {
+        match self {
+            Mode::Openraft(voter) => voter.leadership.members().voters(),
+            Mode::Passive(voter) => voter.dynamic_voters(),
         }
     }
 

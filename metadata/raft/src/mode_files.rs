@@ -17,9 +17,12 @@ use crate::{
     checksummed,
     codec::{CodecError, invalid},
     files,
+    generation::Generation,
 };
 
 const FORMAT: u32 = 1;
+/// `kedge-generation` has this format if a take of a dynamic quorum has begun the generation.
+const DYNAMIC_FORMAT: u32 = 2;
 
 /// The content of `kedge-passive`.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -29,6 +32,9 @@ pub(crate) struct PassiveFile {
     pub(crate) sealed_generation: Option<i32>,
     /// The voter has begun to set its log aside, to join this generation.
     pub(crate) rejoins: Option<i32>,
+    /// That generation is one of a dynamic quorum.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) rejoins_dynamic: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -37,27 +43,28 @@ struct Versioned<T> {
     content: T,
 }
 
-fn read<T: DeserializeOwned>(dir: &Path, name: &'static str) -> io::Result<Option<T>> {
+fn read<T: DeserializeOwned>(dir: &Path, name: &'static str, formats: &[u32]) -> io::Result<Option<Versioned<T>>> {
     let Some(bytes) = files::read_optional(&dir.join(name))? else { return Ok(None) };
-    let Versioned { format, content } = checksummed::decode(name, &bytes).map_err(invalid)?;
-    if format != FORMAT {
-        return Err(invalid(CodecError::new(name, format!("unknown format {format}"))));
+    let file: Versioned<T> = checksummed::decode(name, &bytes).map_err(invalid)?;
+    if !formats.contains(&file.format) {
+        return Err(invalid(CodecError::new(name, format!("unknown format {}", file.format))));
     }
-    Ok(Some(content))
+    Ok(Some(file))
 }
 
-fn write<T: Serialize>(dir: &Path, name: &str, content: T) -> io::Result<()> {
-    files::replace(&dir.join(name), &checksummed::encode(&Versioned { format: FORMAT, content }))
+fn write<T: Serialize>(dir: &Path, name: &str, format: u32, content: T) -> io::Result<()> {
+    files::replace(&dir.join(name), &checksummed::encode(&Versioned { format, content }))
 }
 
 /// The generation of a voter that runs openraft. Only a handover writes the file.
-pub(crate) fn read_generation(dir: &Path) -> io::Result<i32> {
-    Ok(read(dir, GENERATION)?.unwrap_or(0))
+pub(crate) fn read_generation(dir: &Path) -> io::Result<Generation> {
+    let file = read(dir, GENERATION, &[FORMAT, DYNAMIC_FORMAT])?;
+    Ok(file.map_or_else(Generation::default, |file| Generation::new(file.content, file.format == DYNAMIC_FORMAT)))
 }
 
 impl PassiveFile {
     pub(crate) fn read(dir: &Path) -> io::Result<Option<PassiveFile>> {
-        read(dir, PASSIVE)
+        Ok(read(dir, PASSIVE, &[FORMAT])?.map(|file| file.content))
     }
 
     pub(crate) fn read_existing(dir: &Path) -> io::Result<PassiveFile> {
@@ -65,13 +72,13 @@ impl PassiveFile {
     }
 
     pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
-        write(dir, PASSIVE, self)
+        write(dir, PASSIVE, FORMAT, self)
     }
 }
 
 /// The last step of a change to openraft.
-pub(crate) fn enter_generation(dir: &Path, generation: i32) -> io::Result<()> {
-    write(dir, GENERATION, generation)?;
+pub(crate) fn enter_generation(dir: &Path, generation: Generation) -> io::Result<()> {
+    write(dir, GENERATION, if generation.is_dynamic { DYNAMIC_FORMAT } else { FORMAT }, generation.number)?;
     fs::remove_file(dir.join(PASSIVE))?;
     files::sync_dir(dir)
 }

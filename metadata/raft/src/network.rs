@@ -7,7 +7,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_metadata_state::{Uuid, voters::Voter};
+use kedge_metadata_state::Uuid;
 use openraft::{
     RaftNetwork, RaftNetworkFactory,
     error::{InstallSnapshotError, NetworkError, PayloadTooLarge, RPCError, RaftError, RemoteError, Unreachable},
@@ -26,11 +26,12 @@ use crate::{
     codec::CodecError,
     config::Timeouts,
     elections::Elections,
+    generation::Generation,
     limits::{APPEND_BYTES_PER_SECOND_MIN, RPC_SIZE_BYTES_MAX},
     members::Members,
     other_logs::StoredLogId,
     rpc::{self, Address, Directories, ReconfigurationRpc},
-    transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, TransportError},
+    transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, Target, TransportError},
     types::{Member, Raft, TypeConfig, Vote, epoch_of, kafka_node_id, leader_epoch_of, raft_node_id, term_of},
     validation,
 };
@@ -43,40 +44,13 @@ pub(crate) fn time_limit(timeouts: &Timeouts, size_bytes: usize) -> Duration {
     timeouts.silence + Duration::from_secs(1) * size_bytes as u32 / APPEND_BYTES_PER_SECOND_MIN
 }
 
-/// The controller that a request is for.
-#[derive(Clone, Debug)]
-pub(crate) struct Target {
-    pub(crate) peer: Peer,
-    /// None in a static quorum, and zero if it is not known.
-    pub(crate) directory_id: Option<Uuid>,
-}
-
-impl Target {
-    /// A member of a static or a dynamic quorum.
-    fn member(node_id: i32, identity: Option<&Voter>) -> Target {
-        identity.map_or(Target { peer: Peer::static_voter(node_id), directory_id: None }, Target::from)
-    }
-
-    /// Whichever directory that controller has.
-    pub(crate) fn any_directory(peer: Peer) -> Target {
-        Target { peer, directory_id: Some(Uuid::ZERO) }
-    }
-}
-
-impl From<&Voter> for Target {
-    fn from(voter: &Voter) -> Target {
-        let peer = Peer { node_id: voter.id, address: Some(voter.endpoint.address()) };
-        Target { peer, directory_id: Some(voter.directory_id) }
-    }
-}
-
 /// Connections to the other voters.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub(crate) cluster_id: String,
     pub(crate) node_id: i32,
     pub(crate) directory_id: Uuid,
-    pub(crate) generation: i32,
+    pub(crate) generation: Generation,
     pub(crate) log_id: StoredLogId,
     pub(crate) transport: Arc<dyn RaftTransport>,
     pub(crate) clock: Clock,
@@ -153,14 +127,15 @@ impl Network {
 
     /// If the voter runs Apache Kafka, tells it who leads, so that it fetches. If its epoch is higher, it follows nobody until the term has
     /// passed it, so this returns a vote that makes openraft hold an election.
-    async fn begin_epoch_on_apache(&self, target: i32, vote: Vote) -> Option<Vote> {
-        if !self.apache_voters.lock().contains(&target) {
+    async fn begin_epoch_on_apache(&self, target: &Target, vote: Vote) -> Option<Vote> {
+        if !self.apache_voters.lock().contains(&target.peer.node_id) {
             return None;
         }
         let epoch = epoch_of(vote.leader_id().term);
         let response = self.transport.call_kafka(target, KafkaRequest::BeginEpoch { epoch }, self.timeouts.silence);
         let its_epoch = response.await.ok()?.leader.leader_epoch;
-        (epoch < its_epoch && its_epoch < i32::MAX).then(|| Vote::new(term_of(its_epoch), raft_node_id(target)))
+        (epoch < its_epoch && its_epoch < i32::MAX)
+            .then(|| Vote::new(term_of(its_epoch), raft_node_id(target.peer.node_id)))
     }
 
     fn note_append_answer(&self, voter_id: i32, answer: &AppendEntriesResponse<u64>) {
@@ -311,7 +286,7 @@ impl RaftNetwork<TypeConfig> for Connection {
             answer = self.call(RaftRpc::Append, bytes, time_limit) => answer,
             never = self.pulse(request.vote) => never,
         };
-        if let Some(vote) = self.network.begin_epoch_on_apache(self.node_id, request.vote).await {
+        if let Some(vote) = self.network.begin_epoch_on_apache(&self.target, request.vote).await {
             return Ok(AppendEntriesResponse::HigherVote(vote));
         }
         let answer = answer?;
@@ -331,7 +306,7 @@ impl RaftNetwork<TypeConfig> for Connection {
             answer = self.call(RaftRpc::Snapshot, bytes, option.hard_ttl()) => answer,
             never = self.pulse(request.vote) => never,
         };
-        if let Some(vote) = self.network.begin_epoch_on_apache(self.node_id, request.vote).await {
+        if let Some(vote) = self.network.begin_epoch_on_apache(&self.target, request.vote).await {
             return Ok(InstallSnapshotResponse { vote });
         }
         let answer: Result<InstallSnapshotResponse<u64>, InstallSnapshotError> = answer?;
@@ -381,7 +356,7 @@ mod tests {
             cluster_id: "cluster".to_owned(),
             node_id: 1,
             directory_id: Uuid::ZERO,
-            generation: 0,
+            generation: Generation::default(),
             log_id: Arc::default(),
             apache_voters: Arc::default(),
             transport: crate::in_process::InProcessNetwork::new(1).transport(1),
@@ -433,7 +408,7 @@ mod tests {
             Ok(rpc::answered(&AppendEntriesResponse::<u64>::Success))
         }
 
-        async fn call_kafka(&self, _: i32, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
+        async fn call_kafka(&self, _: &Target, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
             unreachable!("the other voter runs Kedge")
         }
     }
@@ -465,7 +440,7 @@ mod tests {
             Ok(self.0.clone())
         }
 
-        async fn call_kafka(&self, _: i32, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
+        async fn call_kafka(&self, _: &Target, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
             unreachable!("the other voter runs Kedge")
         }
     }

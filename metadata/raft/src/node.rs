@@ -23,8 +23,9 @@ use crate::{
     Clock,
     codec::CodecError,
     config::{Environment, RaftNodeConfig, StartError},
+    generation::Generation,
     handover::{
-        HandoverError,
+        HandoverError, observer,
         supervisor::{self, Change, Command, Supervisor},
         take_back::TakeBack,
     },
@@ -35,10 +36,10 @@ use crate::{
     mode::Mode,
     openraft_voter::OpenraftVoter,
     other_logs::{OtherLogs, SendersLog, supersedes, was_formatted_after},
-    rpc::{self, Address, HandoverRpc},
+    rpc::{self, Address, HandoverRpc, Identity, ReconfigurationRpc},
     scrub::Scrubs,
     store::RaftStore,
-    transport::{KafkaRequest, Peer, RaftRpc, RaftTransport},
+    transport::{KafkaRequest, Peer, RaftRpc, RaftTransport, Target},
     types::{Vote, leader_epoch_of, raft_node_id, term_of},
 };
 
@@ -88,6 +89,7 @@ impl RaftNode {
         tokio::spawn(Supervisor { environment: environment.clone(), mode, failure: failure_sender }.run(received));
         let take_back = TakeBack::new(environment.clone(), modes.clone());
         tokio::spawn(take_back.clone().run(commands.downgrade()));
+        tokio::spawn(observer::follow_apache_kafka(environment.clone(), modes.clone(), commands.downgrade()));
         let log = MetadataLog::new(modes.clone());
         let inner = Inner {
             environment,
@@ -242,17 +244,17 @@ impl RaftNode {
 
     /// Whether this node belongs to a dynamic quorum, or waits to join one.
     pub fn is_dynamic(&self) -> bool {
-        self.openraft().is_some_and(|voter| voter.is_dynamic())
+        self.inner.environment.config.voter_ids.is_empty() || self.dynamic_voters().is_some()
     }
 
-    /// The voters of a dynamic quorum according to the Raft log, which is ahead of the last VotersRecord during a change.
+    /// The voters of a dynamic quorum as this node counts them. During a change, they are ahead of the last committed VotersRecord.
     pub fn dynamic_voters(&self) -> Option<VoterSet> {
-        self.openraft()?.leadership.members().voters()
+        self.mode().dynamic_voters()
     }
 
     /// Whether this node is a voter, and not an observer of a dynamic quorum.
     pub fn is_voter(&self) -> bool {
-        self.openraft().is_none_or(|voter| voter.leadership.members().is_voter(&voter.config))
+        self.inner.environment.config.is_voter(self.dynamic_voters().as_ref())
     }
 
     /// On the leader: adds or removes a voter. Returns when the VotersRecord is committed, which the active controller must do
@@ -312,12 +314,13 @@ impl RaftNode {
         let environment = &self.inner.environment;
         let voter = self.openraft().ok_or(HandoverError::NotLeader)?;
         let (epoch, successor_id) = voter.seal(candidates).await?;
-        let generation = voter.generation;
-        let announced = announce_seal(environment, generation, self.inner.log.id());
+        let (generation, voters) = (voter.generation_number(), voter.leadership.members().voters());
+        let successor = Target::member(successor_id, voters.as_ref().and_then(|voters| voters.get(successor_id)));
+        let announced = announce_seal(environment, generation, voters.as_ref(), self.inner.log.id());
         tokio::join!(self.change_if_due(Change::Sealed { generation }), announced);
         let resignation = KafkaRequest::EndEpoch { epoch, successor_id };
         let timeout = environment.config.timeouts.election;
-        if let Err(error) = environment.transport.call_kafka(successor_id, resignation, timeout).await {
+        if let Err(error) = environment.transport.call_kafka(&successor, resignation, timeout).await {
             tracing::warn!(%error, "cannot ask the successor to become a candidate; it will after its fetch timeout");
         }
         Ok(successor_id)
@@ -454,10 +457,11 @@ impl RaftNode {
         if let Some(refusal) = self.refuse_other_directory(rpc, &address) {
             return Ok(refusal);
         }
-        let generation = address.generation;
-        // A quorum becomes dynamic only if all voters are of one generation, and later members copy their log.
         let is_dynamic = self.is_of_dynamic_quorum(&address);
-        let peer = self.openraft().filter(|voter| voter.generation == generation || is_dynamic);
+        let generation = address.generation.number_in(is_dynamic);
+        // A controller asks to join, and is asked who it is, before it has the leader's generation.
+        let is_peer = |own: Generation| own.matches(address.generation, is_dynamic) || rpc == RaftRpc::Reconfiguration;
+        let peer = self.openraft().filter(|voter| is_peer(voter.generation));
         match (rpc, peer) {
             (RaftRpc::Handover, peer) => match (rpc::read_json(body).map_err(text)?, peer) {
                 (HandoverRpc::Sealed, _) => self.change_if_due(Change::Sealed { generation }).await,
@@ -470,29 +474,58 @@ impl RaftNode {
                 (HandoverRpc::CommitBarrier, None) => return Err(HandoverError::NotLeader.to_string()),
             },
             (_, Some(voter)) => return voter.answer(rpc, &address, body).await,
+            (RaftRpc::Reconfiguration, None) if rpc::read_json(body.clone()) == Ok(ReconfigurationRpc::Identify) => {
+                return Ok(rpc::answered(&self.passive_identity()));
+            }
             // The first entries of a new quorum precede its ID, and must not make this voter set its log aside.
             (_, None) if own_log_id.is_some() && address.senders_log == SendersLog::WithoutId => {
                 return Ok(rpc::refused("the sender has not applied the ID of the metadata log"));
             }
             (_, None) => {
-                if let Some(term) = rpc::committed_term(rpc, body).map_err(text)?.and_then(leader_epoch_of) {
-                    match self.status().react_to(generation, term) {
-                        Reaction::Refuse => {}
-                        Reaction::BecomePassive => {
-                            self.change_if_due(Change::LeaveGeneration { generation, term }).await
-                        }
-                        Reaction::ReportEpoch(epoch) => {
-                            let vote = Vote::new(term_of(epoch), raft_node_id(self.node_id()));
-                            return Ok(rpc::higher_vote(rpc, vote));
-                        }
-                        Reaction::Rejoin => self.change_if_due(Change::Rejoin { generation, term }).await,
-                    }
+                if let Some(term) = rpc::committed_term(rpc, body).map_err(text)?.and_then(leader_epoch_of)
+                    && let Some(epoch) = self.react_to_leader(Generation::new(generation, is_dynamic), term).await
+                {
+                    return Ok(rpc::higher_vote(rpc, Vote::new(term_of(epoch), raft_node_id(self.node_id()))));
                 }
                 // This is normal during a handover, so it is not logged.
                 return Ok(rpc::refused("this voter is passive, or its Raft log is of another generation"));
             }
         }
         Ok(rpc::answered(&()))
+    }
+
+    /// What a passive controller tells a Kedge leader that is to add it. It counts as a newcomer, which it becomes when it rejoins.
+    fn passive_identity(&self) -> Identity {
+        let config = &self.inner.environment.config;
+        Identity {
+            directory_id: *config.directory_id.as_bytes(),
+            generation: 0,
+            is_newcomer: true,
+            leader_id: self.status().leader_id,
+            voters: self.dynamic_voters().iter().flat_map(VoterSet::iter).cloned().collect(),
+            endpoint: config.endpoint.clone(),
+        }
+    }
+
+    /// Acts on a Kedge leader of another mode or generation. Returns the epoch above which it has to be elected again, if any.
+    async fn react_to_leader(&self, generation: Generation, term: i32) -> Option<i32> {
+        // A take during an upgrade to kraft.version 1 can give one number to a static and a dynamic generation.
+        if self.status().mode == (VoterMode::Openraft { generation: generation.number }) {
+            self.change_if_due(Change::GiveUpTake).await;
+        }
+        match self.status().react_to(generation.number, term) {
+            Reaction::Refuse => {}
+            Reaction::BecomePassive => {
+                self.change_if_due(Change::LeaveGeneration { generation: generation.number, term }).await;
+                // A new controller has no log to keep, and would otherwise fetch one until the leader's next request.
+                if self.status().log_end_offset == 0 {
+                    self.change_if_due(Change::Rejoin { generation, term }).await;
+                }
+            }
+            Reaction::ReportEpoch(epoch) => return Some(epoch),
+            Reaction::Rejoin => self.change_if_due(Change::Rejoin { generation, term }).await,
+        }
+        None
     }
 
     async fn stop(&self, command: fn(oneshot::Sender<()>) -> Command) {

@@ -29,6 +29,7 @@ use crate::{
     config::{Environment, RaftNodeConfig, StartError},
     core::Core,
     elections::{ElectionClock, Elections},
+    generation::Generation,
     initial_voters,
     leadership::{Housekeeping, Leadership, establish, write_quorum_state},
     limits::{LOG_ENTRIES_KEPT, RPC_SIZE_BYTES_MAX, SNAPSHOT_CHUNK_SIZE_BYTES, SNAPSHOT_SIZE_BYTES_MAX},
@@ -55,7 +56,7 @@ use crate::{
 pub(crate) struct OpenraftVoter {
     pub(crate) config: RaftNodeConfig,
     /// See [`kedge_metadata_store::handover`].
-    pub(crate) generation: i32,
+    pub(crate) generation: Generation,
     pub(crate) log_id: StoredLogId,
     pub(crate) raft: Raft,
     pub(crate) wal: WalReader,
@@ -208,7 +209,7 @@ impl OpenraftVoter {
         let vote = self.wal.vote();
         let last_term = self.wal.last_log_id().map_or(0, |log_id| log_id.leader_id.term);
         VoterStatus {
-            mode: VoterMode::Openraft { generation: self.generation },
+            mode: VoterMode::Openraft { generation: self.generation_number() },
             epoch: epoch_of(vote.leader_id().term),
             leader_id: self.log.leader_and_epoch().leader_id,
             last_epoch: epoch_of(if vote.is_committed() { vote.leader_id().term } else { last_term }),
@@ -224,6 +225,11 @@ impl OpenraftVoter {
     /// Whether this node belongs to a dynamic quorum, or waits to join one.
     pub(crate) fn is_dynamic(&self) -> bool {
         self.config.voter_ids.is_empty() || self.leadership.members().is_dynamic()
+    }
+
+    /// The number of its generation, as the rules of a handover see it.
+    pub(crate) fn generation_number(&self) -> i32 {
+        self.generation.number_in(self.is_dynamic())
     }
 
     /// The epoch this process leads, once its LeaderChange has been applied.

@@ -27,7 +27,7 @@ pub(crate) enum Access {
 pub(crate) struct QuorumState {
     /// The epoch may lie beyond the log's.
     pub(crate) election: Election,
-    /// Empty if Apache Kafka wrote the file in a dynamic quorum.
+    /// They mean nothing in a dynamic quorum, where Apache Kafka leaves them out.
     pub(crate) voter_ids: BTreeSet<i32>,
     pub(crate) access: Access,
 }

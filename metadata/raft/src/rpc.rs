@@ -33,6 +33,7 @@ use serde::{
 
 use crate::{
     codec::{CodecError, Reader, put_bytes, put_json},
+    generation::Generation,
     other_logs::SendersLog,
     transport::RaftRpc,
     types::{LogId, SnapshotMeta, TypeConfig, Vote, raft_node_id},
@@ -41,6 +42,8 @@ use crate::{
 
 const FORMAT_WITH_GENERATION: i8 = 2;
 const FORMAT_WITH_DIRECTORIES: i8 = 3;
+/// The same fields. A take of a dynamic quorum has begun the generation.
+const FORMAT_WITH_DYNAMIC_GENERATION: i8 = 4;
 const ANSWERED: i8 = 0;
 const REFUSED: i8 = 1;
 /// The trailer of an answer, without which a leader of 0.2.0 would not expect probes from this voter.
@@ -53,7 +56,7 @@ pub(crate) struct Address {
     pub(crate) from: i32,
     pub(crate) to: i32,
     /// The sender's generation: see [`kedge_metadata_store::handover`].
-    pub(crate) generation: i32,
+    pub(crate) generation: Generation,
     /// None if the sender's quorum is static, as far as it knows.
     pub(crate) directories: Option<Directories>,
     pub(crate) senders_log: SendersLog,
@@ -152,14 +155,18 @@ fn read_senders_log(body: Bytes) -> SendersLog {
 }
 
 fn put_address(address: &Address) -> Vec<u8> {
-    let format = if address.directories.is_some() { FORMAT_WITH_DIRECTORIES } else { FORMAT_WITH_GENERATION };
+    let format = match address.directories {
+        _ if address.generation.is_dynamic => FORMAT_WITH_DYNAMIC_GENERATION,
+        Some(_) => FORMAT_WITH_DIRECTORIES,
+        None => FORMAT_WITH_GENERATION,
+    };
     let Directories { from, to } = address.directories.unwrap_or(Directories { from: Uuid::ZERO, to: Uuid::ZERO });
     let message = RaftAddress {
         format,
         cluster_id: address.cluster_id.clone().into(),
         from: address.from,
         to: address.to,
-        generation: address.generation,
+        generation: address.generation.number,
         from_directory_id: from,
         to_directory_id: to,
     };
@@ -178,7 +185,7 @@ pub(crate) fn read_address(request: Bytes) -> Result<(Address, Bytes), CodecErro
         cluster_id: cluster_id.to_owned(),
         from: read.from,
         to: read.to,
-        generation: read.generation,
+        generation: Generation::new(read.generation, read.format >= FORMAT_WITH_DYNAMIC_GENERATION),
         directories: (read.format >= FORMAT_WITH_DIRECTORIES).then_some(directories),
         senders_log: read_senders_log(body.clone()),
     };

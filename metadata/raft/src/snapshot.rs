@@ -212,11 +212,13 @@ pub(crate) fn checkpoint_bytes(image: &Image, point: &Point) -> Result<Vec<u8>, 
     Ok(bytes)
 }
 
-/// Reads a `.checkpoint` that has no companion, whoever wrote it. Its quorum must be static.
-pub(crate) fn read_checkpoint(bytes: &Bytes, sidecar: &[SidecarRecord]) -> Result<Image, CodecError> {
+/// Reads a `.checkpoint` that has no companion, whoever wrote it. Returns its voters too, if the quorum is dynamic.
+pub(crate) fn read_checkpoint(
+    bytes: &Bytes,
+    sidecar: &[SidecarRecord],
+) -> Result<(Image, Option<VoterSet>), CodecError> {
     let (records, voters) = read_records(bytes)?;
-    control::require_static(voters)?;
-    image_of(records, sidecar)
+    Ok((image_of(records, sidecar)?, voters))
 }
 
 /// The metadata records and the voters in a `.checkpoint`.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::MetadataLogId;
+use kedge_metadata_state::{MetadataLogId, Uuid, voters::Voter};
 use kedge_metadata_store::{LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Candidacy};
 use kedge_protocol::ErrorCode;
 
@@ -44,6 +44,39 @@ impl Peer {
     /// A voter of a static quorum.
     pub fn static_voter(node_id: i32) -> Peer {
         Peer { node_id, address: None }
+    }
+}
+
+/// The controller that a request is for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Target {
+    /// Where it is.
+    pub peer: Peer,
+    /// None in a static quorum, and zero if it is not known.
+    pub directory_id: Option<Uuid>,
+}
+
+impl Target {
+    /// A member of a static or a dynamic quorum.
+    pub fn member(node_id: i32, identity: Option<&Voter>) -> Target {
+        identity.map_or(Target { peer: Peer::static_voter(node_id), directory_id: None }, Target::from)
+    }
+
+    /// Whichever directory that controller has.
+    pub(crate) fn any_directory(peer: Peer) -> Target {
+        Target { peer, directory_id: Some(Uuid::ZERO) }
+    }
+
+    /// Whichever controller answers at this address.
+    pub(crate) fn any_node(address: &str) -> Target {
+        Target::any_directory(Peer { node_id: Peer::ANY_NODE, address: Some(address.to_owned()) })
+    }
+}
+
+impl From<&Voter> for Target {
+    fn from(voter: &Voter) -> Target {
+        let peer = Peer { node_id: voter.id, address: Some(voter.endpoint.address()) };
+        Target { peer, directory_id: Some(voter.directory_id) }
     }
 }
 
@@ -151,13 +184,13 @@ pub trait RaftTransport: Send + Sync + 'static {
     /// [`TransportError::Unreachable`].
     async fn call_kafka(
         &self,
-        target: i32,
+        target: &Target,
         request: KafkaRequest,
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError>;
 
-    /// Whether a static voter says that its log does not have this ID. Apache Kafka cannot be asked.
-    async fn lacks_log(&self, _target: i32, _id: &MetadataLogId, _timeout: Duration) -> Result<bool, TransportError> {
+    /// Whether a controller says that its log does not have this ID. Apache Kafka cannot be asked.
+    async fn lacks_log(&self, _target: &Peer, _id: &MetadataLogId, _timeout: Duration) -> Result<bool, TransportError> {
         Ok(false)
     }
 }

@@ -1,9 +1,9 @@
 //! The types with which openraft is instantiated, and the conversions between its numbers and Kafka's.
 
-use std::io::Cursor;
+use std::{collections::BTreeMap, io::Cursor};
 
-use kedge_metadata_state::voters::Voter;
-use openraft::CommittedLeaderId;
+use kedge_metadata_state::voters::{Voter, VoterSet};
+use openraft::{CommittedLeaderId, Membership};
 use serde::{Deserialize, Serialize};
 
 use crate::entry::{Applied, MetadataEntry};
@@ -20,6 +20,12 @@ impl From<Voter> for Member {
     fn from(voter: Voter) -> Member {
         Member { identity: Some(voter) }
     }
+}
+
+/// The membership of a dynamic quorum with these voters, and without observers.
+pub(crate) fn membership_of(voters: &VoterSet) -> Membership<u64, Member> {
+    let members: BTreeMap<_, _> = voters.iter().map(|it| (raft_node_id(it.id), Member::from(it.clone()))).collect();
+    Membership::new(vec![members.keys().copied().collect()], members)
 }
 
 openraft::declare_raft_types!(

@@ -67,6 +67,8 @@ words! {
         CreateTokens = 13,
         /// Another user's delegation tokens.
         DescribeTokens = 14,
+        /// Transactions with an external coordinator, which no release of Kafka has yet. Kafka 4 stores ACLs for it.
+        TwoPhaseCommit = 15,
     }
 }
 
@@ -124,6 +126,9 @@ pub fn host_range(host: &str) -> Option<IpNet> {
 
 /// Any name, any host, any user.
 pub const WILDCARD: &str = "*";
+
+/// What Kafka 4 adds to the [operations](ResourceType::operations) of a group.
+pub const GROUP_CONFIG_OPERATIONS: [Operation; 2] = [Operation::DescribeConfigs, Operation::AlterConfigs];
 
 impl ResourceType {
     /// The operations that there are for it (Kafka's `AclEntry.supportedOperations`).

@@ -20,7 +20,7 @@
 //!
 //! # Why that holds
 //!
-//! Both protocols are Raft on the same static voters, and a Raft term is the same number as a leader epoch. A voter takes part in only one
+//! Both protocols are Raft on the same voters, and a Raft term is the same number as a leader epoch. A voter takes part in only one
 //! of them at a time. Every election and every commit needs a majority of all voters, so any two of them have a voter in common, whichever
 //! protocols they use. Raft's argument therefore carries over if that voter keeps three promises across each change of its mode.
 //!
@@ -39,6 +39,18 @@
 //! election in Kafka's protocol would not see that entry. A release and a seal therefore need a leader whose LeaderChange batch is
 //! committed. A majority then has a batch of that leader's epoch, after everything that was committed earlier.
 //!
+//! # Voters that change
+//!
+//! In a dynamic quorum, either program can change the voters while it leads. Each changes one voter at a time, and only after it has
+//! committed a batch of its own epoch and the VotersRecord of the previous change. A majority of the voters before a change and a majority
+//! of those after it therefore have a voter in common, and the argument above holds for them.
+//!
+//! A take turns each VotersRecord into a membership entry, so the voter counts the same voters as before. A voter that leaves openraft
+//! forgets a membership whose record it lacks, and counts the voters of its last record. If nothing has been committed since, these differ
+//! from the committed ones by at most one. Otherwise a majority that includes one of them has the next record, and it cannot be elected.
+//! A leader that is elected without that membership commits a batch on a majority of the earlier voters, in another protocol or
+//! generation. After that, no voter that still counts the forgotten membership can get a majority.
+//!
 //! # Generations
 //!
 //! A take numbers the Raft log anew, so the same term and index can stand for different entries before and after it. A leader from one side
@@ -50,7 +62,7 @@
 //!
 //! The quorum tolerates fewer failures than usual from the release until the seal, and from a take until the last voter has rejoined. The
 //! argument assumes that Apache Kafka follows KIP-595, and starts only on the directory of a passive voter. `kedge_raft` enforces the
-//! latter through the `quorum-state` file. A dynamic quorum is never handed over.
+//! latter through the `quorum-state` file.
 //!
 //! The model check in `metadata/raft/tests/it/handover` explores these functions on three voters. It finds two leaders in one epoch with
 //! either of the planted bugs `VoteIsForgottenInHandover` and `TakeTrustsItsPlan`, and equal log IDs for different entries if generations

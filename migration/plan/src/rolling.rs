@@ -100,7 +100,6 @@ pub type Survey = BTreeMap<BrokerId, NodeSurvey>;
 pub struct Topology {
     pub nodes: BTreeMap<BrokerId, Node>,
     pub status: ClusterStatus,
-    pub has_dynamic_quorum: bool,
     /// Why Kedge cannot run at the cluster's feature levels.
     pub unsupported_features: Vec<String>,
 }
@@ -151,8 +150,6 @@ pub enum Refusal {
     TwoFiles,
     #[error("A quorum of two voters cannot change between Kedge and Apache Kafka. Add a third voter first.")]
     TwoVoters,
-    #[error("A dynamic quorum (kraft.version 1) cannot change between Kedge and Apache Kafka.")]
-    DynamicQuorum,
     #[error(
         "Apache Kafka leads the quorum, so Kedge cannot check the cluster for its brokers. Move the cluster to Kedge first."
     )]
@@ -433,9 +430,6 @@ fn add_move(
     }
     if voters.len() == FAULT_TOLERANT_VOTERS - 1 {
         return Err(Refusal::TwoVoters);
-    }
-    if !voters.is_empty() && cluster.has_dynamic_quorum {
-        return Err(Refusal::DynamicQuorum);
     }
     if to == Target::Apache4 {
         if !nodes.is_empty() {

@@ -31,7 +31,9 @@ use kedge_migration::{
     state::MigrationState,
 };
 use kedge_net::clock::{Clock as _, SystemClock};
-use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftNodeConfig, RaftRpc, RaftTransport, TransportError};
+use kedge_raft::{
+    KafkaRequest, KafkaResponse, Peer, RaftNode, RaftNodeConfig, RaftRpc, RaftTransport, Target, TransportError,
+};
 use kedge_zookeeper::{ZooKeeperMirror, store::is_holdable};
 use parking_lot::Mutex;
 use tempfile::TempDir;
@@ -300,7 +302,7 @@ impl RaftTransport for NoNetwork {
         unreachable!("there is no other voter")
     }
 
-    async fn call_kafka(&self, _: i32, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
+    async fn call_kafka(&self, _: &Target, _: KafkaRequest, _: Duration) -> Result<KafkaResponse, TransportError> {
         unreachable!("there is no other voter")
     }
 }

@@ -17,7 +17,7 @@ pub struct VoterFacts {
     pub node_id: BrokerId,
     /// Its cluster.
     pub cluster_id: String,
-    /// Its `controller.quorum.voters`.
+    /// The addresses of the voters that it knows.
     pub voters: BTreeMap<BrokerId, String>,
     /// Its part in the quorum.
     pub status: VoterStatus,
@@ -201,7 +201,6 @@ impl Voters {
     /// # Errors
     /// What blocks it.
     pub fn take(&self) -> Result<Plan, Problem> {
-        self.check_size()?;
         let leader = self.leader();
         if let Some(Leader::Kedge(id)) = leader {
             return Ok(Plan::Nothing(format!("controller {id} runs Kedge and is already the leader")));
@@ -313,6 +312,7 @@ mod tests {
         for (letters, expected) in [
             ("ppA", "[0, 1]"),
             ("bbs", "[0, 1]"),
+            ("bb", "[0, 1]"),
             ("pppbA", "[0, 1, 2]"),
             ("fla", "nothing"),
             ("paA", "KM823"),

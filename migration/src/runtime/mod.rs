@@ -85,6 +85,8 @@ const FLEET_INTERVAL: Duration = Duration::from_secs(1);
 const PREVIEW_KEPT: Duration = Duration::from_secs(120);
 /// Shortest sleep before a tick: a driver that is overdue and waits for a commit asks for one at once.
 const TICK_MIN: Duration = Duration::from_millis(20);
+/// How long each step of a look at the fleet may delay a command.
+const LOOK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longest sleep before a tick.
 const TICK_MAX: Duration = Duration::from_secs(3600);
 
@@ -524,6 +526,29 @@ impl MigrationRuntime {
         }
     }
 
+    /// A rollback needs the znode of every broker, and the view of the fleet can be two rounds old. So before a missing one refuses the
+    /// command, this reads ZooKeeper again. If that takes too long, the command is judged by the old view.
+    async fn look_for_returned_brokers(&mut self, command: &Command) {
+        let known = self.board.lock().brokers();
+        let lacks_znode = |broker_id: &BrokerId| known.get(broker_id).is_some_and(|broker| !broker.has_ephemeral);
+        let term = self.feed.borrow().term.clone();
+        let Some(term) = term.filter(|_| matches!(command, Command::Rollback(_)) && known.keys().any(lacks_znode))
+        else {
+            return;
+        };
+        let ports = self.worker.ports.clone();
+        let Ok(Ok(control)) = tokio::time::timeout(LOOK_TIMEOUT, ports.mirror.inspect()).await else { return };
+        self.inspecting = JoinSet::new();
+        self.inspected(control);
+        if self.ephemerals.keys().any(lacks_znode)
+            && let Ok(fleet) =
+                tokio::time::timeout(LOOK_TIMEOUT, fleet::gather(&ports, &term.image, &self.ephemerals)).await
+        {
+            self.gathering = JoinSet::new();
+            self.gathered(fleet).await;
+        }
+    }
+
     async fn gathered(&mut self, mut fleet: Fleet) {
         // After the finalization ZooKeeper is not read, so an earlier failure is out of date.
         fleet.zookeeper_silence =
@@ -570,9 +595,11 @@ impl MigrationRuntime {
                 if command == Command::Finalize {
                     self.monitor().await;
                 }
+                self.look_for_returned_brokers(&command).await;
                 self.command(command, issuer, Some(answer)).await;
             }
             Request::Preview { command, answer } => {
+                self.look_for_returned_brokers(&command).await;
                 let refusal = self.heard.map(|_| commands::refusal(&self.driver, command, self.monotonic_now()));
                 let _ = answer.send(refusal);
             }

@@ -19,7 +19,7 @@
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-storage</artifactId><version>4.4.0</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-storage</artifactId><version>4.4.0</version><classifier>test</classifier></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-group-coordinator</artifactId><version>4.4.0</version></dependency>
-    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-group-coordinator</artifactId><version>4.4.0</version><classifier>test</classifier></dependency>
+    <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-group-coordinator</artifactId><version>4.4.0</version><classifier>test-fixtures</classifier></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>4.4.0</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>4.4.0</version><classifier>test</classifier></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>4.4.0</version></dependency>
@@ -31,5 +31,15 @@
     <dependency><groupId>org.bouncycastle</groupId><artifactId>bcpkix-jdk18on</artifactId><version>1.87</version></dependency>
     <dependency><groupId>org.javassist</groupId><artifactId>javassist</artifactId><version>3.33.0-GA</version></dependency>
     <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.5</version></dependency>
+    <!-- The Kerberos server of Kafka's tests. -->
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-protocol-kerberos</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-core-api</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-interceptor-kerberos</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-protocol-shared</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-protocol-ldap</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-ldif-partition</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-mavibot-partition</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.server</groupId><artifactId>apacheds-jdbm-partition</artifactId><version>2.0.0-M24</version></dependency>
+    <dependency><groupId>org.apache.directory.api</groupId><artifactId>api-ldap-codec-standalone</artifactId><version>1.0.0</version></dependency>
   </dependencies>
 </project>

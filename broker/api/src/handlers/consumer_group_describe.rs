@@ -47,13 +47,18 @@ pub(crate) async fn handle(
             return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
         }
         if request.include_authorized_operations {
-            group.authorized_operations = context.authorized_operations(Resource::Group(group_id));
+            group.authorized_operations = super::describe_groups::authorized_operations(&context, &image, group_id);
         }
         Ok(group)
     };
     let mut named = BTreeSet::new();
     let groups = request.group_ids.iter().filter(|group_id| named.insert(*group_id)).map(|group_id| {
-        let refused = |error: ErrorCode| DescribedGroup { error_code: error.0, ..Default::default() };
+        let refused = |error: ErrorCode| {
+            // The admin client of Kafka 4 shows this text if the group is no classic one either.
+            let is_explained = error == ErrorCode::GROUP_ID_NOT_FOUND && context.api_version > 0;
+            let error_message = is_explained.then(|| format!("Group {group_id:.255} not found."));
+            DescribedGroup { error_code: error.0, error_message, ..Default::default() }
+        };
         DescribedGroup { group_id: group_id.clone(), ..describe(group_id).unwrap_or_else(refused) }
     });
     ConsumerGroupDescribeResponse { groups: groups.collect(), ..Default::default() }.into()

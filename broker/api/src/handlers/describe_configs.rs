@@ -250,7 +250,8 @@ fn broker_configs(
                     synonyms: vec![synonym(key, value, source)],
                     type_code: kind.unwrap_or(UNKNOWN),
                     is_sensitive: is_secret(ConfigResourceType::Broker, key),
-                    read_only: key_spec(key).is_none_or(|spec| spec.dynamic == Dynamic::ReadOnly),
+                    read_only: key_spec(key)
+                        .map_or(config_schema::broker_config(key).is_none(), |spec| spec.dynamic == Dynamic::ReadOnly),
                 }
             })
             .collect()

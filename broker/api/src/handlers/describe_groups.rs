@@ -9,6 +9,7 @@ use kedge_coordinator::groups::{
     core::{GroupDescription, MemberDescription},
     group::GroupState,
 };
+use kedge_metadata_state::{Image, MetadataVersion, acl::GROUP_CONFIG_OPERATIONS};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -24,6 +25,14 @@ use kedge_protocol::{
 use crate::services::Broker;
 
 const FIRST_NOT_FOUND_VERSION: i16 = 6;
+
+/// What the sender may do with a group. Tools of Kafka 3 do not expect the operations on its configs, so a cluster at its levels omits them.
+pub(super) fn authorized_operations(context: &RequestContext, image: &Image, group_id: &str) -> i32 {
+    let group = Resource::Group(group_id);
+    let is_kafka_4 = image.features.metadata_version > Some(MetadataVersion::KAFKA_3_9);
+    context.authorized_operations(group)
+        | if is_kafka_4 { context.authorized_among(&GROUP_CONFIG_OPERATIONS, group) } else { 0 }
+}
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -43,7 +52,7 @@ pub(crate) async fn handle(
             group.error_message = Some(format!("Group {:.255} not found.", group.group_id));
         }
         if request.include_authorized_operations && group.error_code == ErrorCode::NONE.0 {
-            group.authorized_operations = context.authorized_operations(Resource::Group(&group.group_id));
+            group.authorized_operations = authorized_operations(&context, &broker.image.load().image, &group.group_id);
         }
         group
     });

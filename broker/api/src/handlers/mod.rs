@@ -154,7 +154,7 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     serve!(UnregisterBrokerRequest, 0..=0, forward::handle);
     serve!(UnregisterControllerRequest, 0..=0, forward::handle);
     serve!(DescribeQuorumRequest, 0..=2, forward::handle);
-    serve!(AddRaftVoterRequest, 0..=0, forward::handle);
+    serve!(AddRaftVoterRequest, 0..=1, forward::handle);
     serve!(RemoveRaftVoterRequest, 0..=0, forward::handle);
     serve!(UpdateFeaturesRequest, 0..=2, forward::handle);
     serve!(DescribeAclsRequest, 0..=3, security::describe_acls);

@@ -114,7 +114,7 @@ fn serve_forwardable_on_quorum(table: &mut ApiTable, controller: &ControllerHand
         features::update_features(node.clone(), log.clone(), context, request)
     });
     serve_quorum(table, quorum, 0..=2, quorum::describe_quorum);
-    serve_quorum(table, quorum, 0..=0, voter_changes::add_raft_voter);
+    serve_quorum(table, quorum, 0..=1, voter_changes::add_raft_voter);
     serve_quorum(table, quorum, 0..=0, voter_changes::remove_raft_voter);
 }
 
@@ -177,7 +177,7 @@ pub fn controller_apis(controller: &ControllerHandle, quorum: &Arc<dyn Quorum>) 
     serve_forwardable_on_quorum(&mut forwardable, controller, quorum);
     serve_envelope(&mut table, controller, forwardable);
     serve_quorum(&mut table, quorum, 0..=2, describe_cluster::handle);
-    serve_quorum(&mut table, quorum, 13..=17, quorum::fetch);
+    serve_quorum(&mut table, quorum, 13..=18, quorum::fetch);
     serve_quorum(&mut table, quorum, 0..=1, quorum::fetch_snapshot);
     serve_quorum(&mut table, quorum, 0..=2, voters::vote);
     serve_quorum(&mut table, quorum, 0..=1, voters::begin_quorum_epoch);

@@ -8,7 +8,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::BrokerId;
 use kedge_metadata_store::{
-    FetchState, FetchVerdict, MetadataFetch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
+    FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
     handover::{VoterRequest, VoterResponse},
     voter_change::{VoterChange, VoterChangeError},
 };
@@ -69,7 +69,17 @@ pub trait Quorum: Send + Sync + Debug {
     async fn awaits_registration(&self, _broker_id: BrokerId, _ask: MetadataFetch) -> bool {
         false
     }
-    /// The finalized `kraft.version`. This method and the next two default to a quorum that is always static.
+    /// Whether the voters can change. This method and the following ones default to a quorum that is always static.
+    fn is_dynamic(&self) -> bool {
+        false
+    }
+    /// The ID of this node's metadata log directory.
+    fn directory_id(&self) -> Uuid {
+        Uuid::ZERO
+    }
+    /// Remembers the directory ID that a node has named in a fetch, for [`Quorum::describe`].
+    fn note_directory(&self, _replica_id: BrokerId, _directory_id: Uuid) {}
+    /// The finalized `kraft.version`.
     fn kraft_version(&self) -> i16 {
         0
     }
@@ -105,6 +115,7 @@ pub(crate) async fn fetch(
     } else {
         request.replica_id
     };
+    quorum.note_directory(replica_id, partition.replica_directory_id);
     let ask = MetadataFetch {
         current_leader_epoch: partition.current_leader_epoch,
         fetch_offset: partition.fetch_offset,
@@ -184,6 +195,17 @@ fn fetched(
     response
 }
 
+/// The node ID, host and port of the leader, for the responses that have them from version 1 on. An Apache Kafka voter exits if it hears of
+/// a leader whose endpoint it does not know.
+pub(super) fn leader_endpoint(
+    quorum: &dyn Quorum,
+    leader: LeaderAndEpoch,
+    api_version: i16,
+) -> impl Iterator<Item = (BrokerId, String, u16)> + use<> {
+    let leader_id = leader.leader_id.filter(|_| api_version > 0);
+    leader_id.and_then(|id| quorum.endpoint(id).map(|(_, host, port)| (id, host, port))).into_iter()
+}
+
 pub(crate) async fn fetch_snapshot(
     quorum: Arc<dyn Quorum>,
     context: RequestContext,
@@ -238,6 +260,9 @@ pub(crate) async fn fetch_snapshot(
             name: METADATA_TOPIC.to_owned(),
             partitions: vec![answer],
         }],
+        node_endpoints: leader_endpoint(&*quorum, state.leader, context.api_version)
+            .map(|(node_id, host, port)| fetch_snapshot_response::NodeEndpoint { node_id, host, port })
+            .collect(),
         ..Default::default()
     }
     .into()

@@ -1,6 +1,7 @@
-//! AddRaftVoter (80) and RemoveRaftVoter (81), version 0, on the leader of a dynamic quorum (KIP-853).
+//! AddRaftVoter (80) and RemoveRaftVoter (81), on the leader of a dynamic quorum (KIP-853).
 //!
-//! Kafka refuses to add a controller that has not caught up. Here the request waits for that, within its timeout.
+//! Kafka refuses to add a controller that has not caught up. Here the request waits for that, within its timeout. The response always
+//! follows the commit, which a sender that does not ask for that (`AckWhenCommitted`) cannot tell from a slow leader.
 
 use std::{sync::Arc, time::Duration};
 

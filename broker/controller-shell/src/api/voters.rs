@@ -1,12 +1,10 @@
 //! The requests that Apache Kafka's voters send to a Kedge voter: Vote (52), BeginQuorumEpoch (53), EndQuorumEpoch (54) and
 //! UpdateRaftVoter (82). The voter decides through [`Quorum::answer_voter`].
-//!
-//! The responses name no endpoints: with static voters, Apache Kafka takes them from `controller.quorum.voters`.
 
 use std::sync::Arc;
 
 use kedge_metadata_store::{
-    OffsetAndEpoch,
+    LeaderAndEpoch, OffsetAndEpoch,
     handover::{Candidacy, VoterRequest, VoterResponse},
 };
 use kedge_net::{
@@ -14,7 +12,7 @@ use kedge_net::{
     dispatch::Answer,
 };
 use kedge_protocol::{
-    ErrorCode,
+    ErrorCode, Uuid,
     messages::{
         BeginQuorumEpochRequest, BeginQuorumEpochResponse, EndQuorumEpochRequest, EndQuorumEpochResponse,
         UpdateRaftVoterRequest, UpdateRaftVoterResponse, VoteRequest, VoteResponse, begin_quorum_epoch_response,
@@ -22,7 +20,7 @@ use kedge_protocol::{
     },
 };
 
-use super::quorum::{METADATA_TOPIC, Quorum};
+use super::quorum::{METADATA_TOPIC, Quorum, leader_endpoint};
 
 fn check_sender(quorum: &dyn Quorum, context: &RequestContext, cluster_id: Option<&str>) -> Result<(), ErrorCode> {
     if !context.authorize(Operation::ClusterAction, Resource::Cluster) {
@@ -34,20 +32,29 @@ fn check_sender(quorum: &dyn Quorum, context: &RequestContext, cluster_id: Optio
     Ok(())
 }
 
-/// `asked` lists each partition of the request with its topic and index. An error is for the response as a whole.
+/// `asked` lists each partition of the request with its topic, its index and the directory that it is meant for. An error is for the response as a whole.
 async fn answer(
     quorum: &dyn Quorum,
     context: &RequestContext,
     cluster_id: Option<&str>,
-    asked: Vec<(&str, i32, VoterRequest)>,
+    asked: Vec<(&str, i32, Uuid, VoterRequest)>,
 ) -> Result<VoterResponse, ErrorCode> {
     check_sender(quorum, context, cluster_id)?;
-    let [(METADATA_TOPIC, 0, request)] = asked[..] else { return Err(ErrorCode::INVALID_REQUEST) };
-    let (sender_id, _) = request.sender();
-    if !quorum.voters().contains(&sender_id) {
+    let [(METADATA_TOPIC, 0, directory_id, request)] = asked[..] else { return Err(ErrorCode::INVALID_REQUEST) };
+    let (sender_id, leader_epoch) = request.sender();
+    // In a dynamic quorum, the sender may have been added in records that this node lacks.
+    if !quorum.is_dynamic() && !quorum.voters().contains(&sender_id) {
         return Err(ErrorCode::INCONSISTENT_VOTER_SET);
     }
-    Ok(quorum.answer_voter(request).await)
+    if [Uuid::ZERO, quorum.directory_id()].contains(&directory_id) {
+        return Ok(quorum.answer_voter(request).await);
+    }
+    // This node has a new disk. It may follow the leader, but must not vote in the name of its old directory.
+    let leader = match request {
+        VoterRequest::Vote(_) => LeaderAndEpoch { leader_id: None, leader_epoch },
+        VoterRequest::BeginEpoch { .. } | VoterRequest::EndEpoch { .. } => quorum.answer_voter(request).await.leader,
+    };
+    Ok(VoterResponse { error: ErrorCode::INVALID_VOTER_KEY, leader, is_granted: false })
 }
 
 pub(crate) async fn vote(
@@ -67,7 +74,12 @@ pub(crate) async fn vote(
                 },
                 is_pre_vote: partition.pre_vote,
             };
-            asked.push((topic.topic_name.as_str(), partition.partition_index, VoterRequest::Vote(candidacy)));
+            asked.push((
+                topic.topic_name.as_str(),
+                partition.partition_index,
+                partition.voter_directory_id,
+                VoterRequest::Vote(candidacy),
+            ));
         }
     }
     let response = match answer(&*quorum, &context, request.cluster_id.as_deref(), asked).await {
@@ -82,7 +94,10 @@ pub(crate) async fn vote(
         vote_granted: response.is_granted,
     };
     let topic = vote_response::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-    VoteResponse { topics: vec![topic], ..Default::default() }.into()
+    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version)
+        .map(|(node_id, host, port)| vote_response::NodeEndpoint { node_id, host, port })
+        .collect();
+    VoteResponse { topics: vec![topic], node_endpoints, ..Default::default() }.into()
 }
 
 pub(crate) async fn begin_quorum_epoch(
@@ -94,7 +109,7 @@ pub(crate) async fn begin_quorum_epoch(
     for topic in &request.topics {
         for partition in &topic.partitions {
             let begin = VoterRequest::BeginEpoch { leader_id: partition.leader_id, epoch: partition.leader_epoch };
-            asked.push((topic.topic_name.as_str(), partition.partition_index, begin));
+            asked.push((topic.topic_name.as_str(), partition.partition_index, partition.voter_directory_id, begin));
         }
     }
     let response = match answer(&*quorum, &context, request.cluster_id.as_deref(), asked).await {
@@ -109,7 +124,10 @@ pub(crate) async fn begin_quorum_epoch(
     };
     let topic =
         begin_quorum_epoch_response::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-    BeginQuorumEpochResponse { topics: vec![topic], ..Default::default() }.into()
+    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version)
+        .map(|(node_id, host, port)| begin_quorum_epoch_response::NodeEndpoint { node_id, host, port })
+        .collect();
+    BeginQuorumEpochResponse { topics: vec![topic], node_endpoints, ..Default::default() }.into()
 }
 
 pub(crate) async fn end_quorum_epoch(
@@ -121,7 +139,7 @@ pub(crate) async fn end_quorum_epoch(
     for topic in &request.topics {
         for partition in &topic.partitions {
             let end = VoterRequest::EndEpoch { leader_id: partition.leader_id, epoch: partition.leader_epoch };
-            asked.push((topic.topic_name.as_str(), partition.partition_index, end));
+            asked.push((topic.topic_name.as_str(), partition.partition_index, Uuid::ZERO, end));
         }
     }
     let response = match answer(&*quorum, &context, request.cluster_id.as_deref(), asked).await {
@@ -136,11 +154,14 @@ pub(crate) async fn end_quorum_epoch(
     };
     let topic =
         end_quorum_epoch_response::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-    EndQuorumEpochResponse { topics: vec![topic], ..Default::default() }.into()
+    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version)
+        .map(|(node_id, host, port)| end_quorum_epoch_response::NodeEndpoint { node_id, host, port })
+        .collect();
+    EndQuorumEpochResponse { topics: vec![topic], node_endpoints, ..Default::default() }.into()
 }
 
-/// An Apache Kafka voter exists only in a static quorum, whose voters cannot be updated. A follower of version 4 asks anyway,
-/// and logs an error until it gets this response.
+/// A Kedge leader does not record the endpoints of an Apache Kafka voter, which does that itself once it leads. A follower of version 4
+/// asks even in a static quorum, and logs an error until it gets this response.
 pub(crate) async fn update_raft_voter(
     quorum: Arc<dyn Quorum>,
     context: RequestContext,

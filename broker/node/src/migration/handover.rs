@@ -51,9 +51,7 @@ pub(crate) fn cluster_facts(node: &ControllerNodeApi) -> NodeReply {
     let image = node.raft.metadata_log().image();
     let facts =
         || ClusterFacts::of(&image, node.cluster_id.clone(), node.listener_name.clone(), node.voters.addresses());
-    let mut facts = may_block(facts);
-    facts.problems.extend(node.voters.dynamic_quorum_problem().as_ref().map(Into::into));
-    NodeReply::HandoverCluster(facts)
+    NodeReply::HandoverCluster(may_block(facts))
 }
 
 /// A controller registers when it has started and loaded the metadata, so each of these can become active at once.
@@ -64,8 +62,7 @@ fn apache_4_controllers(image: &Image) -> BTreeSet<BrokerId> {
 
 pub(crate) fn voter_facts(node: &ControllerNodeApi) -> NodeReply {
     let image = node.raft.metadata_log().image();
-    let mut blocking_problems = may_block(|| blocking_problems(&image));
-    blocking_problems.extend(node.voters.dynamic_quorum_problem().as_ref().map(Into::into));
+    let blocking_problems = may_block(|| blocking_problems(&image));
     NodeReply::HandoverVoter(VoterFacts {
         node_id: node.node_id,
         cluster_id: node.cluster_id.clone(),

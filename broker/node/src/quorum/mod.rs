@@ -8,6 +8,7 @@
 //! - `other_controllers` asks whether the cluster has a metadata log already.
 //! - `former_log` keeps Apache Kafka brokers from fetching a log that has replaced theirs.
 
+pub(crate) mod auto_join;
 pub(crate) mod connectors;
 mod former_log;
 pub(crate) mod new_metadata_log;

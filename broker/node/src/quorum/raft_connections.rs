@@ -7,7 +7,7 @@ use std::{collections::BTreeMap, time::Duration};
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_cluster::log_id_api;
-use kedge_metadata_state::{BrokerId, MetadataLogId};
+use kedge_metadata_state::{BrokerId, MetadataLogId, Uuid, voters::VoterEndpoint};
 use kedge_net::{
     client::{ClientError, NodeConnection},
     connector::SharedConnector,
@@ -16,7 +16,7 @@ use kedge_net::{
     old_kedge,
 };
 use kedge_protocol::private_messages::{RaftRequest, RaftResponse};
-use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, TransportError};
+use kedge_raft::{KafkaRequest, KafkaResponse, Peer, RaftNode, RaftRpc, RaftTransport, Target, TransportError};
 use parking_lot::Mutex;
 
 use self::kafka_requests::Sender;
@@ -80,8 +80,13 @@ impl RaftConnections {
         cluster_id: &str,
         voters: &BTreeMap<BrokerId, String>,
     ) -> RaftConnections {
-        let sender = Sender { node_id, cluster_id: cluster_id.to_owned() };
+        let sender = Sender { node_id, cluster_id: cluster_id.to_owned(), directory_id: Uuid::ZERO, endpoint: None };
         RaftConnections { connector, sender, voters: voters.clone(), idle: Mutex::default() }
+    }
+
+    /// Gives the sender what it needs in a dynamic quorum.
+    pub(crate) fn with_identity(self, directory_id: Uuid, endpoint: Option<VoterEndpoint>) -> RaftConnections {
+        RaftConnections { sender: Sender { directory_id, endpoint, ..self.sender }, ..self }
     }
 
     async fn take(&self, peer: &Peer, purpose: Purpose, timeout: Duration) -> Result<NodeConnection, TransportError> {
@@ -129,22 +134,22 @@ impl RaftTransport for RaftConnections {
 
     async fn call_kafka(
         &self,
-        target: i32,
+        target: &Target,
         request: KafkaRequest,
         timeout: Duration,
     ) -> Result<KafkaResponse, TransportError> {
-        let peer = Peer::static_voter(target);
-        let mut connection = self.take(&peer, Purpose::Kafka, timeout).await?;
-        let response = self.sender.send(&mut connection, request, timeout).await.map_err(failed(target, timeout))?;
-        self.keep(&peer, Purpose::Kafka, connection);
+        let peer = &target.peer;
+        let mut connection = self.take(peer, Purpose::Kafka, timeout).await?;
+        let response =
+            self.sender.send(&mut connection, target, request, timeout).await.map_err(failed(peer.node_id, timeout))?;
+        self.keep(peer, Purpose::Kafka, connection);
         Ok(response)
     }
 
-    async fn lacks_log(&self, target: i32, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
-        let peer = Peer::static_voter(target);
-        let mut connection = self.take(&peer, Purpose::Kafka, timeout).await?;
-        let response = log_id_api::ask(&mut connection, timeout).await.map_err(failed(target, timeout))?;
-        self.keep(&peer, Purpose::Kafka, connection);
+    async fn lacks_log(&self, peer: &Peer, id: &MetadataLogId, timeout: Duration) -> Result<bool, TransportError> {
+        let mut connection = self.take(peer, Purpose::Kafka, timeout).await?;
+        let response = log_id_api::ask(&mut connection, timeout).await.map_err(failed(peer.node_id, timeout))?;
+        self.keep(peer, Purpose::Kafka, connection);
         Ok(response.is_some_and(|response| response.metadata_log_id.as_ref() != Some(id)))
     }
 }

@@ -1,6 +1,6 @@
 //! The Raft node as the controller's request handlers see it.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -13,7 +13,8 @@ use kedge_metadata_store::{
 };
 use kedge_net::blocking::may_block;
 use kedge_protocol::{ErrorCode, Uuid};
-use kedge_raft::{MetadataLog, RaftNode};
+use kedge_raft::{MetadataLog, RaftNode, limits::OBSERVERS_MAX};
+use parking_lot::Mutex;
 use tracing::warn;
 
 use super::{former_log::FormerLogBrokers, voters::Voters};
@@ -25,6 +26,8 @@ pub(crate) struct RaftQuorum {
     voters: Voters,
     own: (BrokerId, Uuid),
     former_log_brokers: FormerLogBrokers,
+    /// The directory IDs that the nodes have named in their fetches.
+    directories: Mutex<BTreeMap<BrokerId, Uuid>>,
 }
 
 impl RaftQuorum {
@@ -36,6 +39,7 @@ impl RaftQuorum {
             voters: voters.clone(),
             own: (raft.node_id(), directory_id),
             former_log_brokers: FormerLogBrokers::default(),
+            directories: Mutex::default(),
         }
     }
 }
@@ -83,6 +87,12 @@ impl Quorum for RaftQuorum {
 
     fn describe(&self) -> QuorumDescription {
         let mut described = self.log.describe_quorum();
+        let directories = self.directories.lock();
+        for replica in
+            described.voters.iter_mut().chain(&mut described.observers).filter(|it| it.directory_id == Uuid::ZERO)
+        {
+            replica.directory_id = directories.get(&replica.replica_id).copied().unwrap_or(Uuid::ZERO);
+        }
         let (own_id, own_directory) = self.own;
         let own = described.voters.iter_mut().chain(&mut described.observers).filter(|it| it.replica_id == own_id);
         own.for_each(|replica| replica.directory_id = own_directory);
@@ -104,6 +114,23 @@ impl Quorum for RaftQuorum {
 
     async fn awaits_registration(&self, broker_id: BrokerId, ask: MetadataFetch) -> bool {
         !self.voters().contains(&broker_id) && self.former_log_brokers.refuses(&self.log, broker_id, ask).await
+    }
+
+    fn is_dynamic(&self) -> bool {
+        self.raft.is_dynamic()
+    }
+
+    fn directory_id(&self) -> Uuid {
+        self.own.1
+    }
+
+    fn note_directory(&self, replica_id: BrokerId, directory_id: Uuid) {
+        let mut directories = self.directories.lock();
+        // Every node that still fetches enters its own again.
+        if directories.len() > OBSERVERS_MAX {
+            directories.clear();
+        }
+        directories.insert(replica_id, directory_id);
     }
 
     fn kraft_version(&self) -> i16 {

@@ -58,9 +58,13 @@ pub(crate) async fn keep_registered(
     let log = raft.metadata_log().clone();
     let mut ticks = tokio::time::interval(LOOK_INTERVAL);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-    let mut last_refusal = None;
+    let (mut last_refusal, mut has_asked) = (None, false);
     loop {
-        ticks.tick().await;
+        // A controller that has just started registers as soon as it has the log, because configs for it are refused until then.
+        tokio::select! {
+            _ = ticks.tick() => {}
+            () = log.wait_for_growth(log.high_watermark(), KNOWN_INTERVAL), if !has_asked => {}
+        }
         if raft.stopped().is_some() {
             return;
         }
@@ -69,15 +73,16 @@ pub(crate) async fn keep_registered(
             continue;
         }
         let mut own = own.clone();
-        // Apache Kafka 3.9 would otherwise finalize kraft.version 1 in a static quorum, and a passive voter cannot follow that.
         if matches!(raft.status().mode, VoterMode::Passive { .. }) {
-            own.features.remove(KRAFT_VERSION_FEATURE);
+            // Apache Kafka 3.9 would otherwise finalize kraft.version 1 although the quorum stays static.
+            own.features.retain(|name, _| name != KRAFT_VERSION_FEATURE || raft.is_dynamic());
             // Apache Kafka 4 stores false, so this registration would never be found in the log.
             own.zk_migration_ready = false;
         }
         let image = log.image();
         let is_known = image.cluster.controllers.get(&own.controller_id).is_some_and(|known| **known == own);
         if is_known {
+            has_asked = true;
             ticks.reset_after(KNOWN_INTERVAL);
         }
         if is_known || image.features.metadata_version.is_none() {
@@ -85,6 +90,7 @@ pub(crate) async fn keep_registered(
         }
         let leader = log.leader_and_epoch().leader_id;
         let Some(address) = leader.and_then(|id| voters.addresses().remove(&id)) else { continue };
+        has_asked = true;
         let timeout = settings::millis(config.controller_quorum_request_timeout_ms);
         match register(&connector, &address, &own, timeout).await {
             Ok(ErrorCode::NONE) => {

@@ -87,7 +87,7 @@ impl Voters {
         self.endpoints().into_iter().map(|(id, endpoint)| (id, endpoint.address())).collect()
     }
 
-    /// Why a command that needs static voters cannot run, if the quorum is dynamic.
+    /// Why a migration cannot start, if the quorum is dynamic.
     pub(crate) fn dynamic_quorum_problem(&self) -> Option<Problem> {
         self.raft.is_dynamic().then(|| Problem::new(codes::DYNAMIC_QUORUM, [DYNAMIC_QUORUM.to_owned()]))
     }

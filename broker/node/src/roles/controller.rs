@@ -14,6 +14,7 @@ use kedge_controller_shell::{
     runtime::{self as controller_runtime, ControllerConfig, ControllerHandle},
 };
 use kedge_metadata_state::{MetadataLogId, history::Issuer};
+use kedge_metadata_store::handover::VoterMode;
 use kedge_net::{
     connector::counted,
     context::Operation,
@@ -41,6 +42,7 @@ use crate::{
         listeners::{LISTENER_GRACE, bind, serve},
     },
     quorum::{
+        auto_join,
         connectors::Connectors,
         raft_connections::{RaftConnections, handle_raft_rpc},
         raft_quorum::RaftQuorum,
@@ -124,12 +126,15 @@ pub(crate) async fn start(
     voters::check_format(config)?;
     // A controller listens at once, because another controller that is refused here assumes that this one is not running.
     let socket = bind(listener, config, common).await?.listen(listener)?;
-    let transport = Arc::new(RaftConnections::new(
-        counted(common.security.to_controllers.clone(), common.metadata_metrics.channel.clone()),
-        config.node_id,
-        cluster_id,
-        &config.controller_quorum_voters,
-    ));
+    let transport = Arc::new(
+        RaftConnections::new(
+            counted(common.security.to_controllers.clone(), common.metadata_metrics.channel.clone()),
+            config.node_id,
+            cluster_id,
+            &config.controller_quorum_voters,
+        )
+        .with_identity(directory_id, voters::own_endpoint(config)),
+    );
     let raft_clock = common.clock.clone();
     let raft_config = RaftNodeConfig {
         write_thread: common.environment.raft_write_thread,
@@ -143,7 +148,10 @@ pub(crate) async fn start(
     let zookeeper = ControllerZooKeeper::new(config.clone(), common.zookeeper.clone(), move || log.image());
     let mut tasks = follow_security(common, cluster_id, &raft, &zookeeper);
     let commits = Arc::new(MigrationCommits::new(config, common));
-    let bootstrap = Bootstrap::read_if_needed(&config.metadata_log_dir, &raft.metadata_log().image())?;
+    // After a restart, a voter that has followed Apache Kafka may know none of its records to be committed.
+    let has_followed_apache_kafka = raft.status().mode != VoterMode::Openraft { generation: 0 };
+    let has_log = has_followed_apache_kafka || raft.metadata_log().image().features.metadata_version.is_some();
+    let bootstrap = Bootstrap::read_if_needed(&config.metadata_log_dir, has_log)?;
     let handle = controller_runtime::start(ControllerConfig {
         store: Arc::new(raft.store()),
         node_id: config.node_id,
@@ -200,6 +208,7 @@ pub(crate) async fn start(
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
     recovery::first_start::check(config, cluster_id, &raft, &Connectors::of(common)).await?;
+    tasks.extend(auto_join::start(config, common.security.to_controllers.clone(), &raft, cluster_id, directory_id));
     tokio::spawn(registration::keep_registered(
         config.clone(),
         common.security.to_controllers.clone(),

@@ -931,7 +931,7 @@ pub const API_INFO: &[ApiInfo] = &[
         key: ApiKey::ADD_RAFT_VOTER,
         name: "AddRaftVoter",
         min_version: 0,
-        max_version: 0,
+        max_version: 1,
         first_flexible: 0,
         zk_broker: false,
         broker: true,

@@ -2531,7 +2531,7 @@ pub const ARRAYS: &[ArrayEntry] = &[
         field: "AddRaftVoterRequest.Listeners",
         lazy: false,
         element_bytes: size_of::<messages::add_raft_voter_request::Listener>(),
-        least: &[least(0, 0, 7, 2)],
+        least: &[least(0, 1, 7, 2)],
     },
     ArrayEntry {
         message: "UpdateRaftVoterRequest",

@@ -198,11 +198,11 @@ struct Targeting<'a> {
 
 impl Targeting<'_> {
     fn may_read(&self, topic_name: &str) -> bool {
-        if self.is_follower || self.is_repair || topic_name.is_empty() || self.context.authorizer.allows_all() {
+        if self.is_follower || self.is_repair || self.context.authorizer.allows_all() {
             return true;
         }
         let mut last = self.last_asked.borrow_mut();
-        if last.0 != topic_name {
+        if last.0 != topic_name || topic_name.is_empty() {
             *last = (topic_name.to_owned(), self.context.authorize(Operation::Read, Resource::Topic(topic_name)));
         }
         last.1
@@ -215,7 +215,10 @@ impl Targeting<'_> {
         } else {
             (self.image.topics.get(key.topic_name()), ErrorCode::UNKNOWN_TOPIC_OR_PARTITION)
         };
-        if !self.may_replicate || !self.may_read(topic.map_or(key.topic_name(), |topic| &topic.name)) {
+        // An unknown topic ID has no name to authorize.
+        let name =
+            topic.map(|topic| &*topic.name).or((unknown != ErrorCode::UNKNOWN_TOPIC_ID).then(|| key.topic_name()));
+        if !self.may_replicate || name.is_some_and(|name| !self.may_read(name)) {
             return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
         }
         let topic = topic.ok_or(unknown)?;

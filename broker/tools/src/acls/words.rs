@@ -83,10 +83,11 @@ pub(super) fn operation(text: &str) -> Result<Operation, ToolError> {
     operation.ok_or_else(|| ToolError(format!("Unknown operation {text}. 'kedge acls --help' lists the operations.")))
 }
 
-/// The operations that a resource has, and All. Kafka 4 adds those for group configs.
+/// The operations that a resource has, and All. Kafka 4 adds those for group configs, and one for transactional IDs.
 pub(super) fn supported_operations(resource_type: ResourceType) -> Vec<Operation> {
     let added: &[Operation] = match resource_type {
-        ResourceType::Group => &[Operation::DescribeConfigs, Operation::AlterConfigs],
+        ResourceType::Group => &kedge_metadata_state::acl::GROUP_CONFIG_OPERATIONS,
+        ResourceType::TransactionalId => &[Operation::TwoPhaseCommit],
         _ => &[],
     };
     [resource_type.operations(), added, &[Operation::All]].concat()

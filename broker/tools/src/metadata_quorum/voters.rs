@@ -78,6 +78,7 @@ fn add_request(file: &Path) -> Result<AddRaftVoterRequest, ToolError> {
         ));
     };
     Ok(AddRaftVoterRequest {
+        ack_when_committed: true,
         cluster_id,
         timeout_ms: CHANGE_TIMEOUT.as_millis() as i32,
         voter_id: config.node_id,

@@ -118,6 +118,14 @@ public final class Patcher {
         patched.writeFile(output);
     }
 
+    /** Adds code to the start of a method. */
+    void prepend(String className, String method, String code)
+            throws CannotCompileException, IOException, NotFoundException {
+        CtClass patched = open(className);
+        patched.getDeclaredMethod(method).insertBefore(code);
+        patched.writeFile(output);
+    }
+
     /** Adds code to the end of a method. */
     void append(String className, String method, String code)
             throws CannotCompileException, IOException, NotFoundException {

@@ -2,6 +2,8 @@
 //! again. CI tests both directions with 4.4. `--long` adds 4.0, the feature upgrade, and the cases of the module `long`.
 
 #[cfg(feature = "long")]
+mod dynamic;
+#[cfg(feature = "long")]
 mod long;
 #[cfg(feature = "long")]
 mod take_back;

@@ -7,7 +7,6 @@ use kedge_harness::{
     recovery::{assert_recovered, start_load},
     tools::run_tool,
     topics::topic_id,
-    wait_for,
 };
 use kedge_real_parts::{Properties, TestSite};
 
@@ -46,8 +45,6 @@ fn all_controllers_are_lost_without_a_backup_and_the_migration_is_rolled_back() 
     subject.cluster.brokers[0].restart();
     assert_usable(&bootstrap, &mut load, "restarted");
     subject.wait_until_equal();
-    // The controller's view of `/brokers/ids` is up to two seconds old, and the broker has only just returned.
-    wait_for("the new znode in the controller's view", || !subject.command("rollback", &[]).stdout.contains("KM601"));
     subject.back();
     assert_recovered(&mut subject.cluster, load);
     assert_eq!(topic_id(&bootstrap, "in-dual"), id_in_dual);

@@ -23,6 +23,8 @@ const QUESTIONS: usize = 40;
 /// Few and alike, so that ACLs overlap: prefixes of each other, what sorts before and after `*`, letters of several bytes.
 const NAMES: [&str; 14] =
     ["a", "ab", "abc", "abd", "b", "orders", "orders-eu", "ord", "*", "!", "hardcode", "é", "éa", "kafka-cluster"];
+/// Apache Kafka 3.9 lacks the last one.
+const OPERATIONS: &[Operation] = Operation::ALL.split_last().unwrap().1;
 const PRINCIPALS: [&str; 6] = ["User:alice", "User:bob", "User:*", "Group:alice", "User:CN=x,O=y", "User:a:b"];
 const HOSTS: [&str; 6] = ["*", "10.0.0.1", "0:0:0:0:0:0:0:1", "::1", "2001:db8:0:0:0:0:0:1", "localhost"];
 const ADDRESSES: [&str; 5] = ["10.0.0.1", "10.0.0.2", "::1", "::ffff:10.0.0.1", "2001:db8::1"];
@@ -66,7 +68,7 @@ fn generate() -> (String, Vec<(bool, String)>) {
             let (principal_type, name) = dice.one_of(&PRINCIPALS).split_once(':').unwrap();
             let address = dice.one_of(&ADDRESSES);
             let asker = Requester { principal_type, name, address: address.parse().unwrap() };
-            let operation = dice.one_of(&Operation::ALL[1..]);
+            let operation = dice.one_of(&OPERATIONS[1..]);
             let of = dice.one_of(&[ResourceType::Topic, ResourceType::Group, ResourceType::Cluster]);
             let who = format!("{principal_type}\t{name}\t{address}\t{}\t{}", operation.code(), of.code());
             let (is_allowed, line) = match dice.below(8) {
@@ -91,7 +93,7 @@ fn acl(dice: &mut Random, number: u64) -> AccessControlEntryRecord {
         pattern_type: dice.one_of(PatternType::ALL).code(),
         principal: dice.one_of(&PRINCIPALS).to_owned(),
         host: dice.one_of(&HOSTS).to_owned(),
-        operation: dice.one_of(Operation::ALL).code(),
+        operation: dice.one_of(OPERATIONS).code(),
         permission_type: dice.one_of(&[Permission::Allow, Permission::Allow, Permission::Deny]).code(),
     }
 }

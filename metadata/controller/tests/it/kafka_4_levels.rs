@@ -257,20 +257,24 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_new_replica() {
 }
 
 #[test]
-fn a_cidr_host_needs_its_level_under_a_quorum() {
-    let create = |mut cluster: Cluster, host: &str| {
+fn a_cidr_host_and_the_operation_of_kafka_4_need_their_levels() {
+    let create_for = |mut cluster: Cluster, host: &str, operation| {
         let acl = AccessControlEntryRecord {
             resource_type: 2,
             resource_name: "t".to_owned(),
             pattern_type: 3,
             principal: "User:a".to_owned(),
             host: host.to_owned(),
-            operation: 3,
+            operation,
             permission_type: 2,
             ..Default::default()
         };
         cluster.quietly(|context, _| acls::create_acls(context, &[acl])).response.remove(0).map_err(|it| it.error_code)
     };
+    let two_phase_commit =
+        [Cluster::zookeeper(), Cluster::kraft(), Cluster::with_elr([], 1)].map(|it| create_for(it, "*", 15));
+    assert_eq!(two_phase_commit, [Err(ErrorCode::INVALID_REQUEST), Err(ErrorCode::INVALID_REQUEST), Ok(())]);
+    let create = |cluster, host| create_for(cluster, host, 3);
     assert_eq!(create(Cluster::zookeeper(), "10.0.0.0/8"), Ok(()));
     assert_eq!(create(Cluster::kraft(), "10.0.0.0/8"), Err(ErrorCode::UNSUPPORTED_VERSION));
     assert_eq!(create(Cluster::with_elr([], 1), "10.0.0.0/8"), Ok(()));

@@ -28,32 +28,31 @@
 //! `a_voter_stops_at_each_point_of_a_change_of_mode` in `tests/it/handover/scenarios.rs` stops a voter between these steps. It does not
 //! drop unsynced data. The real-process test `voters_lose_power_in_each_mode` does.
 
-use std::{collections::BTreeMap, fs, io};
+use std::{fs, io};
 
 use kedge_files::names;
-use kedge_metadata_state::{Image, SidecarRecord, sidecar::MigrationPhase};
+use kedge_metadata_state::{SidecarRecord, sidecar::MigrationPhase};
 use kedge_metadata_store::handover::{Election, epoch_after_take};
-use openraft::{EntryPayload, Membership};
 
+use super::conversion::Conversion;
 use crate::{
     config::RaftNodeConfig,
     core::applied_path,
-    entry::MetadataEntry,
     files,
+    generation::Generation,
     mode_files::{PassiveFile, enter_generation},
     newcomer,
     openraft_voter::OpenraftVoter,
     passive::log::{CommittedImage, PassiveLog},
     quorum_state::{Access, QuorumState},
-    snapshot::{self, Point},
-    types::{Entry, LogId, Member, StoredMembership, Vote, epoch_of, kafka_node_id, log_id, raft_node_id, term_of},
+    snapshot,
+    types::{Vote, epoch_of, kafka_node_id, raft_node_id, term_of},
     wal,
 };
 
 /// Of the sidecar, only the fact that the migration is finalized stays true while Apache Kafka leads.
-fn lasting_sidecar(image: &Image) -> Vec<SidecarRecord> {
-    let facts = image.sidecar.migration.clone().filter(|facts| facts.phase == MigrationPhase::Final);
-    facts.map(SidecarRecord::Migration).into_iter().collect()
+pub(crate) fn outlasts_handover(record: &SidecarRecord) -> bool {
+    matches!(record, SidecarRecord::Migration(facts) if facts.phase == MigrationPhase::Final)
 }
 
 /// Makes the directory of a stopped openraft voter a passive one. Apache Kafka can start on it once the passive voter has started.
@@ -72,8 +71,9 @@ pub(crate) fn leave_openraft(voter: &OpenraftVoter, is_sealed: bool) -> io::Resu
         Access::KedgeOnly,
     )?;
     config.crash_points.hit("leave.vote-written")?;
-    let sealed_generation = (is_sealed || core.is_sealed).then_some(voter.generation);
-    PassiveFile { sidecar: lasting_sidecar(&core.image), sealed_generation, rejoins: None }.write(&config.dir())?;
+    let sealed_generation = (is_sealed || core.is_sealed).then(|| voter.generation_number());
+    let sidecar = snapshot::sidecar_records(&core.image).into_iter().filter(outlasts_handover).collect();
+    PassiveFile { sidecar, sealed_generation, ..PassiveFile::default() }.write(&config.dir())?;
     config.crash_points.hit("leave.committed")?;
     Ok((!core.is_in_transaction()).then(|| CommittedImage { image: core.image.clone(), point: core.applied.clone() }))
 }
@@ -101,12 +101,6 @@ fn used_vote(config: &RaftNodeConfig, epoch: i32) -> Vote {
     Vote::new(term_of(epoch), raft_node_id(config.node_id))
 }
 
-/// The log ID of the entry that ends at this offset. It depends only on Kafka's epoch and offset, so voters that convert their logs
-/// independently get equal IDs for equal logs, and openraft's election compares them as Kafka's does.
-fn converted_id(leader_epoch: i32, end_offset: i64) -> LogId {
-    log_id(term_of(leader_epoch), end_offset.unsigned_abs())
-}
-
 /// Converts the log of a stopped passive voter: a snapshot of what is known to be committed, and a Raft log with the rest.
 pub(crate) fn take(config: &RaftNodeConfig, known: Option<CommittedImage>, generation: i32) -> io::Result<()> {
     let dir = config.dir();
@@ -118,58 +112,38 @@ pub(crate) fn take(config: &RaftNodeConfig, known: Option<CommittedImage>, gener
     log.repair()?;
 
     let CommittedImage { image, point } = log.committed();
-    let voters: BTreeMap<u64, Member> =
-        config.voter_ids.iter().map(|id| (raft_node_id(*id), Member::default())).collect();
-    let membership = Membership::new(vec![voters.keys().copied().collect()], voters);
-    let first_id = converted_id(0, 0);
-    let snapshot_id = (point.end_offset > 0).then(|| converted_id(point.leader_epoch, point.end_offset));
-    let mut entries = Vec::new();
-    if snapshot_id.is_none() {
-        entries.push(Entry { log_id: first_id, payload: EntryPayload::Membership(membership.clone()) });
-    }
+    let first_voters = log.first_voters();
+    let conversion = Conversion::new(&config.voter_ids, first_voters);
+    let snapshot_point = (point.end_offset > 0).then(|| conversion.snapshot(point));
+    let mut entries = Vec::from_iter(snapshot_point.is_none().then(|| conversion.first_entry()));
     log.segments.for_each_batch(point.end_offset..log.end().end_offset, |header, batch| {
-        let leader_epoch = header.partition_leader_epoch;
-        let blank = |end_offset| Entry { log_id: converted_id(leader_epoch, end_offset), payload: EntryPayload::Blank };
-        // An entry's index is the offset after its batch, and indexes have no gaps, so blank entries fill the rest of a batch's offsets.
-        entries.extend((header.base_offset + 1..header.next_offset()).map(blank));
-        let entry = MetadataEntry {
-            leader_epoch,
-            base_offset: header.base_offset,
-            timestamp_ms: header.max_timestamp,
-            sidecar: Vec::new(),
-            batch,
-        };
-        entries.push(Entry { payload: EntryPayload::Normal(entry), ..blank(header.next_offset()) });
+        entries.extend(conversion.entries(header, batch, log.voters_in_batch(header)));
         Ok(())
     })?;
-    wal::create(&config.raft_log_dir(), used_vote(config, epoch_after_take(epoch, generation)), snapshot_id, entries)?;
+    let vote = used_vote(config, epoch_after_take(epoch, generation));
+    wal::create(&config.raft_log_dir(), vote, snapshot_point.as_ref().and_then(|point| point.log_id), entries)?;
     config.crash_points.hit("take.raft-log-written")?;
 
-    if snapshot_id.is_some() {
-        let membership = StoredMembership::new(Some(first_id), membership);
-        snapshot::write(
-            &dir,
-            image,
-            &Point { log_id: snapshot_id, membership, ..point.clone() },
-            &config.crash_points,
-        )?;
+    if let Some(point) = &snapshot_point {
+        snapshot::write(&dir, image, point, &config.crash_points)?;
     }
     config.crash_points.hit("take.snapshot-written")?;
-    enter_generation(&dir, generation)
+    enter_generation(&dir, Generation::new(generation, first_voters.is_some()))
 }
 
 /// Decides that a stopped passive voter joins this generation as a newcomer. [`finish_rejoin`] does the rest.
-pub(crate) fn begin_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
+pub(crate) fn begin_rejoin(config: &RaftNodeConfig, generation: Generation) -> io::Result<()> {
     let dir = config.dir();
     lock_out_apache_kafka(config)?;
     files::remove_optional_dir(&dir.join(names::REJOIN_DIR))?;
     config.crash_points.hit("rejoin.guarded")?;
-    PassiveFile { rejoins: Some(generation), ..PassiveFile::read_existing(&dir)? }.write(&dir)?;
+    let (rejoins, rejoins_dynamic) = (Some(generation.number), generation.is_dynamic);
+    PassiveFile { rejoins, rejoins_dynamic, ..PassiveFile::read_existing(&dir)? }.write(&dir)?;
     config.crash_points.hit("rejoin.committed")
 }
 
 /// Sets the log aside, and leaves an empty Raft log that remembers the voter's epoch. It can be repeated after a crash.
-pub(crate) fn finish_rejoin(config: &RaftNodeConfig, generation: i32) -> io::Result<()> {
+pub(crate) fn finish_rejoin(config: &RaftNodeConfig, generation: Generation) -> io::Result<()> {
     let dir = config.dir();
     let replaced = dir.join(names::REJOIN_DIR);
     newcomer::mark(&dir)?;

@@ -3,6 +3,8 @@
 //!
 //! - [`supervisor`]: the task that changes a voter's mode.
 //! - [`directory`]: what a change does to the voter's files.
+//! - `conversion`: the Raft entries that a take makes of a log.
+//! - [`observer`]: the task by which a controller that is no voter finds an Apache Kafka leader.
 //! - [`take_back`]: the task that takes the quorum back when Apache Kafka does not lead it.
 //!
 //! This file has the leader's part: the barrier that a release waits for, and the seal.
@@ -19,7 +21,7 @@
 //! The leader takes the lock for proposals, waits until an Apache Kafka voter has fetched the whole log, and only then commits the seal.
 //! That voter can therefore win the next election at once. Without the lock, a change could be committed after the check, and the passive
 //! voters would have to refuse the successor. If the seal came first, a successor that cannot catch up would cost an outage, and not just a
-//! refused command.
+//! refused command. It first waits for the end of any change of the voters, so that the last VotersRecord lists the voters that count.
 //!
 //! The seal is an entry, and not a message, so that it survives the leader. Each voter that applies it refuses all later entries and
 //! becomes passive, whoever leads by then. If the leader loses its majority before the seal is committed, the caller gets
@@ -28,11 +30,16 @@
 //! `only_a_minority_is_released_even_at_the_same_time`, `under_a_stream_of_writes_all_logs_end_at_the_seal` and
 //! `a_voter_dies_at_any_moment_of_the_seal` in `tests/it/handover/scenarios.rs` check this.
 
+mod conversion;
 pub(crate) mod directory;
+pub(crate) mod observer;
 pub(crate) mod supervisor;
 pub(crate) mod take_back;
 
 use std::{collections::BTreeSet, time::Duration};
+
+use kedge_metadata_store::voter_change::VoterChangeError;
+use tokio::time::Instant;
 
 use crate::{entry::MetadataEntry, openraft_voter::OpenraftVoter};
 
@@ -45,9 +52,9 @@ pub enum HandoverError {
     /// The step does not apply to the voter's current mode or log.
     #[error("the voter's mode or log has changed")]
     WrongState,
-    /// Only a static quorum can be handed over.
-    #[error("the quorum is dynamic (kraft.version 1)")]
-    DynamicQuorum,
+    /// The seal has to wait for the VotersRecord.
+    #[error("a change of the voters is in progress")]
+    VotersChanging,
     /// Only a follower can be released.
     #[error("the voter is the leader, or follows none")]
     NotFollower,
@@ -82,10 +89,13 @@ impl OpenraftVoter {
     /// Holds metadata changes back until one of the `candidates` has fetched the whole log, and then commits the seal. Returns this
     /// leader's epoch and that successor.
     pub(crate) async fn seal(&self, candidates: &BTreeSet<i32>) -> Result<(i32, i32), HandoverError> {
-        if self.is_dynamic() {
-            return Err(HandoverError::DynamicQuorum);
-        }
         let timeouts = self.config.timeouts;
+        let _reconfiguring = match self.reconfiguration.begin(Instant::now() + timeouts.commit).await {
+            Ok(permit) => permit,
+            Err(VoterChangeError::NotLeader) => return Err(HandoverError::NotLeader),
+            Err(_) => return Err(HandoverError::VotersChanging),
+        };
+        let candidates = &(candidates & &self.leadership.voter_ids().into_iter().collect());
         let proposing = tokio::time::timeout(timeouts.commit, self.leadership.proposing.lock()).await;
         let _proposing = proposing.map_err(|_| HandoverError::NotLeader)?;
         let epoch = self.established_epoch().ok_or(HandoverError::NotLeader)?;

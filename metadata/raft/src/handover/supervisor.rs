@@ -21,7 +21,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use super::{HandoverError, directory};
 use crate::{
     config::{Environment, RaftNodeConfig, StartError},
-    foreign::{self, check_not_migrating},
+    foreign::{self, ForeignLog, check_listener, check_not_migrating},
+    generation::Generation,
     handover_calls::call_voter,
     mode::Mode,
     mode_files::PassiveFile,
@@ -33,6 +34,7 @@ use crate::{
     quorum_state::{Access, QuorumState},
     recovery,
     rpc::HandoverRpc,
+    transport::Target,
 };
 
 /// A reason to change the mode.
@@ -44,10 +46,12 @@ pub(crate) enum Change {
     Sealed { generation: i32 },
     /// A voter leads this epoch in Kafka's protocol.
     Yield { epoch: i32 },
+    /// This controller is no voter, and finds Apache Kafka at a bootstrap server.
+    FollowApacheKafka,
     /// A Kedge voter leads another generation in this term.
     LeaveGeneration { generation: i32, term: i32 },
     /// A Kedge voter leads this generation in this term.
-    Rejoin { generation: i32, term: i32 },
+    Rejoin { generation: Generation, term: i32 },
     /// The operator takes the quorum over, or this voter takes it back.
     Take { generation: i32 },
     /// No majority has joined the take for which this voter has converted its log.
@@ -60,7 +64,8 @@ impl Change {
             Change::Release => matches!(status.mode, VoterMode::Openraft { .. }) && !status.is_newcomer,
             Change::Sealed { generation } => status.mode == VoterMode::Openraft { generation },
             Change::Yield { epoch } => status.yields_to(epoch),
-            Change::Rejoin { generation, term } => status.react_to(generation, term) == Reaction::Rejoin,
+            Change::FollowApacheKafka => matches!(status.mode, VoterMode::Openraft { .. }) && !status.is_converted(),
+            Change::Rejoin { generation, term } => status.react_to(generation.number, term) == Reaction::Rejoin,
             Change::LeaveGeneration { generation, term } => {
                 status.react_to(generation, term) == Reaction::BecomePassive
             }
@@ -79,6 +84,17 @@ pub(crate) enum Command {
     Shutdown(oneshot::Sender<()>),
     #[cfg(feature = "test-util")]
     Kill(oneshot::Sender<()>),
+}
+
+/// The supervisor reports a failure of the voter, and after a refusal the next round decides again.
+pub(super) async fn request(commands: &mpsc::WeakSender<Command>, change: Change) {
+    let Some(commands) = commands.upgrade() else { return };
+    let (done, outcome) = oneshot::channel();
+    if commands.send(Command::Change(change, done)).await.is_ok()
+        && let Ok(Err(error)) = outcome.await
+    {
+        tracing::info!(?change, %error, "the mode of this voter was not changed");
+    }
 }
 
 /// What a mode passes on to the next one.
@@ -102,11 +118,12 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
             check_followable(config).map_err(refusal)?;
         }
     } else if let Some(found) = foreign::find(&dir, &config.raft_log_dir())? {
-        let is_unguarded = QuorumState::read(&dir).is_ok_and(|state| state.access == Access::Any);
-        if config.voter_ids.len() > 1 && is_unguarded && !config.raft_log_dir().exists() {
+        if is_voter_among_others(config, &found)? {
             let image = check_followable(config).map_err(|why| found.refusal(why))?;
             check_not_migrating(&image).map_err(|why| found.refusal(why))?;
-            PassiveFile::default().write(&dir).map_err(&in_dir)?;
+            let sidecar =
+                found.known_sidecar().map_err(&in_dir)?.into_iter().filter(directory::outlasts_handover).collect();
+            PassiveFile { sidecar, ..PassiveFile::default() }.write(&dir).map_err(&in_dir)?;
         } else {
             found.take_over(&config.raft_log_dir(), config).await?;
         }
@@ -114,10 +131,26 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
     start(environment, PreviousMode::default()).await
 }
 
+/// Whether Apache Kafka has used the directory in a quorum that this node cannot continue alone, and its files are the node's whole state.
+///
+/// That is not known if there is a Raft log too, unless Kedge was the only voter of a dynamic quorum. Apache Kafka could then start only
+/// after a clean shutdown, and has added the other voters since.
+fn is_voter_among_others(config: &RaftNodeConfig, found: &ForeignLog) -> Result<bool, StartError> {
+    let is_unguarded = QuorumState::read(&config.dir()).is_ok_and(|state| state.access == Access::Any);
+    if !is_unguarded || (config.raft_log_dir().exists() && !found.was_only_dynamic_voter(config)) {
+        return Ok(false);
+    }
+    let log = PassiveLog::read(config, None, &[]).map_err(|error| found.refusal(error))?;
+    Ok(!config.is_voter(log.voters()) || !config.other_voters(log.voters()).is_empty())
+}
+
 /// Checks that a passive voter can use the directory, without changing it. Returns the metadata at the end of the log.
 fn check_followable(config: &RaftNodeConfig) -> Result<kedge_metadata_state::Image, String> {
     let log = PassiveLog::read(config, None, &[]).map_err(|error| error.to_string())?;
     let image = log.image_at_end().map_err(|error| error.to_string())?;
+    if let Some(voters) = log.voters() {
+        return check_listener(config, voters).map(|()| image);
+    }
     let stored = QuorumState::read(&config.dir()).map_err(|error| error.to_string())?.voter_ids;
     if stored != config.voter_ids {
         let configured = &config.voter_ids;
@@ -133,7 +166,7 @@ async fn start(environment: &Environment, previous: PreviousMode) -> Result<Mode
     let dir = config.dir();
     let in_dir = StartError::io(&dir);
     match PassiveFile::read(&dir).map_err(&in_dir)? {
-        Some(PassiveFile { rejoins: None, sidecar, sealed_generation }) => {
+        Some(PassiveFile { rejoins: None, sidecar, sealed_generation, .. }) => {
             directory::remove_openraft_files(config).map_err(&in_dir)?;
             let start = passive::Start {
                 election: QuorumState::read(&dir).map_err(&in_dir)?.election,
@@ -144,8 +177,8 @@ async fn start(environment: &Environment, previous: PreviousMode) -> Result<Mode
             };
             return Ok(Mode::Passive(PassiveVoter::start(environment, start).map_err(&in_dir)?));
         }
-        Some(PassiveFile { rejoins: Some(generation), .. }) => {
-            directory::finish_rejoin(config, generation).map_err(&in_dir)?;
+        Some(PassiveFile { rejoins: Some(number), rejoins_dynamic, .. }) => {
+            directory::finish_rejoin(config, Generation::new(number, rejoins_dynamic)).map_err(&in_dir)?;
         }
         None => {}
     }
@@ -173,7 +206,7 @@ impl Supervisor {
             let sealed = async {
                 let Mode::Openraft(voter) = &mode else { return std::future::pending().await };
                 voter.sealed().await;
-                Change::Sealed { generation: voter.generation }
+                Change::Sealed { generation: voter.generation_number() }
             };
             tokio::select! {
                 biased;
@@ -213,9 +246,6 @@ impl Supervisor {
             return Err(HandoverError::Stopped(problem));
         }
         let mode = self.mode();
-        if mode.openraft().is_some_and(|voter| voter.is_dynamic()) {
-            return Err(HandoverError::DynamicQuorum);
-        }
         let status = mode.status();
         if !change.applies_to(&status) {
             return Err(HandoverError::WrongState);
@@ -252,7 +282,8 @@ impl Supervisor {
             return Ok(());
         };
         let timeout = voter.config.timeouts.silence;
-        let committed = call_voter(&self.environment, leader_id, voter.generation, HandoverRpc::CommitBarrier, timeout);
+        let leader = Target::member(leader_id, voter.leadership.members().get(leader_id));
+        let committed = call_voter(&self.environment, &leader, voter.generation, HandoverRpc::CommitBarrier, timeout);
         committed.await.map_err(|error| HandoverError::NoMajority(error.to_string()))
     }
 

@@ -14,19 +14,17 @@ use std::{
     time::Duration,
 };
 
-use kedge_metadata_store::{
-    handover::VOTERS_MIN,
-    take_back::{self, Action, NotCounted, Report, Wait, lacks_leader},
-};
+use kedge_metadata_store::take_back::{self, Action, NotCounted, Report, Wait, lacks_leader};
 use tokio::{
-    sync::{mpsc, oneshot, watch},
+    sync::{mpsc, watch},
     task::JoinSet,
     time::{Instant, sleep},
 };
 
-use super::supervisor::{Change, Command};
+use super::supervisor::{Change, Command, request};
 use crate::{
     config::Environment,
+    generation::Generation,
     handover_calls::{CallError, call_voter},
     mode::Mode,
     rpc::HandoverRpc,
@@ -71,9 +69,6 @@ impl TakeBack {
     /// Runs until the supervisor has ended. The sender is weak, because the supervisor ends when the node is dropped.
     pub(crate) async fn run(self: Arc<Self>, commands: mpsc::WeakSender<Command>) {
         let config = &self.environment.config;
-        if config.voter_ids.len() < VOTERS_MIN {
-            return;
-        }
         let mut modes = self.modes.clone();
         // The pauses are added up, so that a process that was frozen does not count the time in which it could hear no leader.
         let mut waited = Duration::ZERO;
@@ -89,7 +84,7 @@ impl TakeBack {
             let is_far_overdue = waited >= config.timeouts.take_back() * TIMEOUTS_AFTER_START;
             self.has_lost_leader.store(is_far_overdue || (is_overdue && has_had_leader), Ordering::Relaxed);
             // A Raft log that no take has written becomes ready for one only by a change of mode.
-            let was_never_taken = matches!(&mode, Mode::Openraft(voter) if voter.generation == 0);
+            let was_never_taken = matches!(&mode, Mode::Openraft(voter) if voter.generation.number == 0);
             drop(mode);
             if was_never_taken && modes.changed().await.is_err() {
                 return;
@@ -118,14 +113,18 @@ impl TakeBack {
         }
     }
 
+    /// A controller that does not know itself to be a voter takes part too, because it may have been added in a record that it lacks.
+    ///
     /// Asks the other voters at once. This voter's own report comes last, because a leader may have been elected meanwhile.
     async fn survey(&self) -> BTreeMap<i32, Result<Report, NotCounted>> {
         let config = &self.environment.config;
         let mut calls = JoinSet::new();
-        for to in config.other_voters() {
+        for (id, to) in config.other_voters(self.mode().dynamic_voters().as_ref()) {
             let (environment, timeout) = (self.environment.clone(), config.timeouts.election);
             // The answer does not depend on the sender's generation.
-            calls.spawn(async move { (to, call_voter(&environment, to, 0, HandoverRpc::Report, timeout).await) });
+            calls.spawn(async move {
+                (id, call_voter(&environment, &to, Generation::default(), HandoverRpc::Report, timeout).await)
+            });
         }
         let answers = calls.join_all().await;
         let mode = self.mode();
@@ -141,17 +140,6 @@ impl TakeBack {
         };
         let others = answers.into_iter().map(|(id, answer)| (id, answer.map_err(|error| reason(id, error))));
         others.chain([(config.node_id, Ok(self.report()))]).collect()
-    }
-}
-
-/// The supervisor reports a failure of the voter, and after a refusal the next round decides again.
-async fn request(commands: &mpsc::WeakSender<Command>, change: Change) {
-    let Some(commands) = commands.upgrade() else { return };
-    let (done, outcome) = oneshot::channel();
-    if commands.send(Command::Change(change, done)).await.is_ok()
-        && let Ok(Err(error)) = outcome.await
-    {
-        tracing::info!(?change, %error, "the mode of this voter was not changed");
     }
 }
 

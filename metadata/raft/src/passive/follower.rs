@@ -13,7 +13,7 @@ use crate::{
     handover_calls::announce_seal,
     limits::SNAPSHOT_SIZE_BYTES_MAX,
     snapshot,
-    transport::{KafkaBody, KafkaRequest, KafkaResponse, TransportError},
+    transport::{KafkaBody, KafkaRequest, KafkaResponse, Peer, Target, TransportError},
 };
 
 /// What to do after a fetch.
@@ -27,14 +27,14 @@ enum Next {
 impl PassiveVoter {
     pub(super) async fn fetch_for_ever(self: Arc<Self>) {
         let config = &self.environment.config;
-        let mut others = config.other_voters().cycle();
+        let mut turn = 0;
         let mut is_leader_lost = false;
         loop {
             let election = self.election();
-            let leader_id = election.leader_id.filter(|id| !is_leader_lost && *id != config.node_id);
-            let Some(target) = leader_id.or_else(|| others.next()) else { return };
+            let leader = election.leader_id.filter(|_| !is_leader_lost).and_then(|id| self.other_voters().remove(&id));
+            let Some(target) = leader.or_else(|| self.controller_to_ask(turn)) else { return };
             let fetch = async {
-                let is_leader = self.fetch_from(target, election.epoch).await;
+                let is_leader = self.fetch_from(&target, election.epoch).await;
                 if !is_leader {
                     tokio::time::sleep(config.timeouts.heartbeat / 10).await;
                 }
@@ -44,19 +44,29 @@ impl PassiveVoter {
             is_leader_lost = tokio::select! {
                 is_lost = fetch => is_lost,
                 () = self.until(|| (self.election().epoch != election.epoch).then_some(())) => false,
-                () = self.until(|| self.election().leader_id.filter(|id| *id != target).map(drop)),
+                () = self.until(|| self.election().leader_id.filter(|id| *id != target.peer.node_id).map(drop)),
                     if election.leader_id.is_none() => false,
             };
+            turn += usize::from(is_leader_lost);
         }
     }
 
-    pub(super) async fn call(&self, target: i32, request: KafkaRequest) -> Option<KafkaResponse> {
+    /// Each voter has its turn. In a dynamic quorum, so has each bootstrap server, because the log may not list the leader yet.
+    fn controller_to_ask(&self, turn: usize) -> Option<Target> {
+        let config = &self.environment.config;
+        let is_dynamic = config.voter_ids.is_empty() || self.dynamic_voters().is_some();
+        let servers = config.bootstrap_targets().filter(|_| is_dynamic);
+        let targets: Vec<Target> = self.other_voters().into_values().chain(servers).collect();
+        targets.get(turn.checked_rem(targets.len())?).cloned()
+    }
+
+    pub(super) async fn call(&self, target: &Target, request: KafkaRequest) -> Option<KafkaResponse> {
         let environment = &self.environment;
         let timeout = environment.config.timeouts.silence;
         let failed = |error: &TransportError| tracing::debug!(%error, "a request to another voter failed");
         // Kafka's protocol has no place for the ID, and another log would truncate this one.
         if let Some(id) = self.log_id()
-            && environment.transport.lacks_log(target, &id, timeout).await.inspect_err(failed).ok()?
+            && environment.transport.lacks_log(&target.peer, &id, timeout).await.inspect_err(failed).ok()?
         {
             return None;
         }
@@ -64,7 +74,7 @@ impl PassiveVoter {
     }
 
     /// Returns whether the voter responded as the leader of this epoch.
-    async fn fetch_from(&self, target: i32, epoch: i32) -> bool {
+    async fn fetch_from(&self, target: &Target, epoch: i32) -> bool {
         // A fetch acknowledges the log, which after a failed write has records that are not on disk.
         let Some(end) = self.update(|state| Ok(state.log.end())) else { return false };
         let request = MetadataFetch {
@@ -82,9 +92,17 @@ impl PassiveVoter {
     }
 
     /// Takes in the leader that a response names. Returns whether it is a successful response of the leader of the current epoch.
-    fn is_from_leader(&self, state: &mut State, target: i32, epoch: i32, response: &KafkaResponse) -> io::Result<bool> {
+    fn is_from_leader(
+        &self,
+        state: &mut State,
+        target: &Target,
+        epoch: i32,
+        response: &KafkaResponse,
+    ) -> io::Result<bool> {
         self.store(state, state.election.observe(response.leader))?;
-        let is_current = state.election.epoch == epoch && state.election.leader_id == Some(target);
+        // Only the leader of the request's epoch responds without an error, so a bootstrap server that does is the leader.
+        let is_target = |leader_id| [leader_id, Peer::ANY_NODE].contains(&target.peer.node_id);
+        let is_current = state.election.epoch == epoch && state.election.leader_id.is_some_and(is_target);
         let is_from_leader = is_current && !matches!(response.body, KafkaBody::Code(_));
         if is_from_leader {
             state.fetched_at = Some(Instant::now());
@@ -92,14 +110,18 @@ impl PassiveVoter {
         Ok(is_from_leader)
     }
 
-    fn on_fetch(&self, state: &mut State, target: i32, epoch: i32, response: KafkaResponse) -> io::Result<Next> {
+    fn on_fetch(&self, state: &mut State, target: &Target, epoch: i32, response: KafkaResponse) -> io::Result<Next> {
         if !self.is_from_leader(state, target, epoch, &response)? {
             return Ok(Next::FindLeader);
         }
         match response.body {
             KafkaBody::Records { records, high_watermark } => {
                 if let Err(problem) = state.log.append(&records, epoch)? {
-                    tracing::warn!(leader_id = target, problem, "the leader sent an invalid batch of the metadata log");
+                    tracing::warn!(
+                        leader_id = state.election.leader_id,
+                        problem,
+                        "the leader sent an invalid batch of the metadata log"
+                    );
                     return Ok(Next::FindLeader);
                 }
                 state.log.commit(high_watermark)?;
@@ -121,7 +143,7 @@ impl PassiveVoter {
     }
 
     /// Downloads a snapshot and installs it. None if the leader or the snapshot is gone.
-    async fn fetch_snapshot(&self, target: i32, epoch: i32, snapshot_id: OffsetAndEpoch) -> Option<()> {
+    async fn fetch_snapshot(&self, target: &Target, epoch: i32, snapshot_id: OffsetAndEpoch) -> Option<()> {
         let mut checkpoint = BytesMut::new();
         loop {
             let request = KafkaRequest::FetchSnapshot { epoch, snapshot_id, position: checkpoint.len() as i64 };
@@ -171,7 +193,7 @@ impl PassiveVoter {
         loop {
             tokio::time::sleep(self.environment.config.timeouts.heartbeat).await;
             if self.heard_leader(&self.state()).is_none() {
-                announce_seal(&self.environment, generation, self.log_id()).await;
+                announce_seal(&self.environment, generation, self.dynamic_voters().as_ref(), self.log_id()).await;
             }
         }
     }

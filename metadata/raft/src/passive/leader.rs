@@ -97,9 +97,9 @@ impl PassiveVoter {
     /// Dropping the result cancels the requests.
     fn send_to_voters(self: &Arc<Self>, request: KafkaRequest) -> JoinSet<()> {
         let mut calls = JoinSet::new();
-        for target in self.environment.config.other_voters() {
+        for target in self.other_voters().into_values() {
             let voter = self.clone();
-            calls.spawn(async move { drop(voter.call_and_observe(target, request).await) });
+            calls.spawn(async move { drop(voter.call_and_observe(&target, request).await) });
         }
         calls
     }

@@ -19,6 +19,7 @@ use kedge_metadata_state::{
     loader::TransactionBuffer,
     metadata_version::{KRAFT_VERSION_FEATURE, supported_features},
     undo,
+    voters::VoterSet,
 };
 use kedge_metadata_store::{OffsetAndEpoch, truncation_offset};
 use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
@@ -26,10 +27,10 @@ use kedge_protocol::batch::{BatchError, BatchHeader, BatchIter};
 use crate::{
     codec::invalid,
     config::RaftNodeConfig,
-    control::require_static,
     core::Retention,
     crash_points::{CrashPoints, PASSIVE_APPENDED},
     derived::DerivedLog,
+    entry::{BatchContent, read_batch},
     files,
     limits::FETCH_SIZE_BYTES_MAX,
     replay::{replay_batch, with_sidecar},
@@ -53,11 +54,16 @@ impl CommittedImage {
         bytes: &Bytes,
         sidecar: &[SidecarRecord],
     ) -> io::Result<CommittedImage> {
-        let image = snapshot::read_checkpoint(bytes, sidecar).map_err(invalid)?;
-        check_features(&image)?;
+        let (image, voters) = snapshot::read_checkpoint(bytes, sidecar).map_err(invalid)?;
+        check_features(&image, voters.is_some())?;
         let timestamp_ms = BatchHeader::parse(bytes).map_err(invalid)?.max_timestamp;
-        let point =
-            Point { end_offset: id.end_offset, leader_epoch: id.leader_epoch, timestamp_ms, ..Point::default() };
+        let point = Point {
+            end_offset: id.end_offset,
+            leader_epoch: id.leader_epoch,
+            timestamp_ms,
+            voters,
+            ..Point::default()
+        };
         point.validate().map_err(invalid)?;
         Ok(CommittedImage { image: Arc::new(image), point })
     }
@@ -69,6 +75,7 @@ struct Replay {
     /// The last batch end outside a transaction.
     stable: CommittedImage,
     image: Image,
+    voters: Option<VoterSet>,
     transaction: TransactionBuffer,
     size_bytes: u64,
     /// The image has had the address of an undo, and no snapshot was taken since it was deleted.
@@ -78,35 +85,39 @@ struct Replay {
 impl Replay {
     fn from(stable: CommittedImage) -> Replay {
         let transaction = TransactionBuffer::new(stable.point.end_offset);
-        Replay { image: Image::clone(&stable.image), transaction, stable, size_bytes: 0, has_seen_undo: false }
+        let (image, voters) = (Image::clone(&stable.image), stable.point.voters.clone());
+        Replay { image, voters, transaction, stable, size_bytes: 0, has_seen_undo: false }
     }
 
     fn advance(&mut self, log: &DerivedLog, end_offset: i64) -> io::Result<()> {
         log.for_each_batch(self.transaction.next_offset()..end_offset, |_, batch| {
             self.has_seen_undo |= undo::zookeeper_connect(&self.image).is_some();
             let (header, voters) = replay_batch(&batch, &mut self.transaction, &mut self.image)?;
-            require_static(voters).map_err(invalid)?;
+            self.voters = voters.or(self.voters.take());
             self.size_bytes += batch.len() as u64;
             if !self.transaction.is_in_transaction() {
                 let point = Point {
                     end_offset: header.next_offset(),
                     leader_epoch: header.partition_leader_epoch,
                     timestamp_ms: header.max_timestamp,
+                    voters: self.voters.clone(),
                     ..Point::default()
                 };
                 self.stable = CommittedImage { image: Arc::new(self.image.clone()), point };
             }
             Ok(())
         })?;
-        check_features(&self.image)
+        check_features(&self.image, self.voters.is_some())
     }
 }
 
 /// A level of metadata.version that is not supported already fails in the replay.
-pub(crate) fn check_features(image: &Image) -> io::Result<()> {
+pub(crate) fn check_features(image: &Image, is_dynamic: bool) -> io::Result<()> {
     let mut supported = supported_features();
-    // Apache Kafka 3.9 can store this feature in a FeatureLevelRecord, and a passive voter works only in a static quorum.
-    supported.remove(KRAFT_VERSION_FEATURE);
+    // Apache Kafka 3.9 can store this feature in a FeatureLevelRecord, even though the quorum is static.
+    if !is_dynamic {
+        supported.remove(KRAFT_VERSION_FEATURE);
+    }
     let is_supported = |name: &str, level: i16| supported.get(name).is_some_and(|(_, highest)| level <= *highest);
     match image.features.finalized_levels.iter().find(|(name, level)| !is_supported(name, **level)) {
         Some((name, level)) => Err(io::Error::other(format!("feature {name} at level {level} is not supported"))),
@@ -123,6 +134,20 @@ pub(crate) struct PassiveLog {
     /// The size of each snapshot in bytes.
     snapshots: BTreeMap<OffsetAndEpoch, u64>,
     replay: Replay,
+    /// The VotersRecords after the point at which the replay began, by the offset after their batch.
+    voters_records: BTreeMap<i64, VoterSet>,
+    /// The voters that the directory was formatted with.
+    initial_voters: Option<VoterSet>,
+}
+
+fn voters_in(header: &BatchHeader, batch: impl FnOnce() -> Bytes) -> io::Result<Option<VoterSet>> {
+    if !header.is_control() {
+        return Ok(None);
+    }
+    Ok(match read_batch(&batch()).map_err(invalid)?.1 {
+        BatchContent::Voters(voters) => Some(voters),
+        _ => None,
+    })
 }
 
 impl PassiveLog {
@@ -163,14 +188,39 @@ impl PassiveLog {
             )));
         }
         let replay = Replay::from(CommittedImage { image, ..base });
-        Ok(PassiveLog {
+        let mut log = PassiveLog {
+            initial_voters: snapshot::read_initial_voters(&dir)?,
             dir,
             retention: config.retention,
             crash_points: config.crash_points.clone(),
             segments,
             snapshots,
             replay,
-        })
+            voters_records: BTreeMap::new(),
+        };
+        if !log.is_behind_snapshot() {
+            log.segments.for_each_batch(log.committed().point.end_offset..log.end().end_offset, |header, batch| {
+                log.voters_records.extend(voters_in(header, || batch)?.map(|voters| (header.next_offset(), voters)));
+                Ok(())
+            })?;
+        }
+        Ok(log)
+    }
+
+    /// The voters that count, as in Kafka: the last ones in the log, committed or not. None in a static quorum.
+    pub(crate) fn voters(&self) -> Option<&VoterSet> {
+        self.voters_records.values().next_back().or_else(|| self.first_voters())
+    }
+
+    /// The committed voters, or else the first ones that the quorum has had as a dynamic one.
+    pub(crate) fn first_voters(&self) -> Option<&VoterSet> {
+        let committed = self.committed().point.voters.as_ref();
+        committed.or(self.voters_records.values().next()).or(self.initial_voters.as_ref())
+    }
+
+    /// The voters that a batch after the committed point lists.
+    pub(crate) fn voters_in_batch(&self, header: &BatchHeader) -> Option<&VoterSet> {
+        self.voters_records.get(&header.next_offset())
     }
 
     /// Whether the newest snapshot replaces the whole log, because Kedge or Apache Kafka has stopped between its download and the deletion
@@ -246,7 +296,9 @@ impl PassiveLog {
                 ));
                 break;
             }
+            let voters = voters_in(&batch.header, || records.slice_ref(batch.bytes))?;
             self.segments.append(&batch.header, batch.bytes)?;
+            self.voters_records.extend(voters.map(|voters| (batch.header.next_offset(), voters)));
         }
         if self.segments.unsynced_bytes() > 0 {
             self.crash_points.hit(PASSIVE_APPENDED)?;
@@ -275,6 +327,7 @@ impl PassiveLog {
             truncation_offset(on_leader, own_epochs, self.segments.end_offset(), high_watermark).map_err(invalid)?;
         tracing::info!(end_offset, "truncating uncommitted records of the metadata log that the leader does not have");
         self.segments.truncate_to(end_offset)?;
+        self.voters_records.retain(|offset, _| *offset <= self.segments.end_offset());
         self.segments.sync()
     }
 
@@ -298,6 +351,7 @@ impl PassiveLog {
             files::remove_optional(&snapshot::checkpoint_path(&self.dir, old))?;
         }
         self.replay = Replay::from(snapshot);
+        self.voters_records.clear();
         Ok(())
     }
 

@@ -25,6 +25,9 @@
 //! change. Otherwise a delayed response of a deposed leader could arrive after this voter has elected a successor, and truncate records
 //! that it has acknowledged to that successor.
 //!
+//! In a dynamic quorum, the voters are those of the last VotersRecord in its log, as in Kafka. It votes and fetches whether or not it is among
+//! them, because a candidate may know of a change that it lacks. The requests name its directory, and the receiver decides whether it counts.
+//!
 //! # What it assumes
 //!
 //! Kafka's requests have no place for the ID of the metadata log. The voter asks another Kedge voter for its ID before each request, but it
@@ -38,9 +41,9 @@ mod follower;
 mod leader;
 pub(crate) mod log;
 
-use std::{io, sync::Arc};
+use std::{collections::BTreeMap, io, sync::Arc};
 
-use kedge_metadata_state::{MetadataLogId, SidecarRecord};
+use kedge_metadata_state::{MetadataLogId, SidecarRecord, voters::VoterSet};
 use kedge_metadata_store::{
     LeaderAndEpoch,
     handover::{Candidacy, Election, VoterMode, VoterRequest, VoterResponse, VoterStatus},
@@ -58,6 +61,7 @@ use crate::{
     files, newcomer,
     quorum_state::{Access, QuorumState},
     tasks::Tasks,
+    transport::Target,
 };
 
 /// What a passive voter starts with.
@@ -154,6 +158,15 @@ impl PassiveVoter {
 
     pub(crate) fn log_id(&self) -> Option<MetadataLogId> {
         self.committed().image.features.metadata_log_id.clone().or_else(|| self.log_id_at_start.clone())
+    }
+
+    /// See [`PassiveLog::voters`].
+    pub(crate) fn dynamic_voters(&self) -> Option<VoterSet> {
+        self.state().log.voters().cloned()
+    }
+
+    fn other_voters(&self) -> BTreeMap<i32, Target> {
+        self.environment.config.other_voters(self.state().log.voters())
     }
 
     /// Whether a voter's latest registration is that of Apache Kafka 3.

@@ -10,7 +10,7 @@ use kedge_metadata_store::voter_change::VoterChangeError;
 use tokio::time::{Instant, sleep};
 
 use super::{Outcome, Reconfiguration};
-use crate::{network::Target, rpc::ReconfigurationRpc};
+use crate::{rpc::ReconfigurationRpc, transport::Target};
 
 /// How many fetch timeouts pass between two attempts.
 const RETRY_TIMEOUTS: u32 = 3;

@@ -60,10 +60,11 @@ use crate::{
     config::RaftNodeConfig,
     leadership::Leadership,
     members::Members,
-    network::{Network, Target},
+    network::Network,
     newcomer::Newcomer,
     rpc::{self, Address, Identity, ReconfigurationRpc},
     state_machine::Shared,
+    transport::Target,
     types::{Member, Raft, kafka_node_id, raft_node_id, term_of},
 };
 
@@ -80,7 +81,7 @@ pub(crate) struct Reconfiguration {
 }
 
 /// The exclusive permission to change the membership in one leader epoch.
-struct Permit {
+pub(crate) struct Permit {
     leader_epoch: i32,
     deadline: Instant,
     lock: Arc<OwnedMutexGuard<()>>,
@@ -150,7 +151,7 @@ impl Reconfiguration {
     }
 
     /// Waits until the previous change is complete.
-    async fn begin(&self, deadline: Instant) -> Outcome<Permit> {
+    pub(crate) async fn begin(&self, deadline: Instant) -> Outcome<Permit> {
         self.leader_epoch().ok_or(VoterChangeError::NotLeader)?;
         let busy = || VoterChangeError::NotReady("another change of the voters is in progress".to_owned());
         let lock = timeout_at(deadline, self.leadership.reconfiguring.clone().lock_owned()).await;
@@ -203,7 +204,7 @@ impl Reconfiguration {
         match request {
             ReconfigurationRpc::Identify => rpc::answered(&Identity {
                 directory_id: *self.config().directory_id.as_bytes(),
-                generation: self.network.generation,
+                generation: self.network.generation.number,
                 is_newcomer: self.newcomer.is_newcomer(),
                 leader_id: self.heard_leader_id(),
                 voters: self.leadership.members().voters().iter().flat_map(VoterSet::iter).cloned().collect(),

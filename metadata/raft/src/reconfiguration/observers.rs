@@ -13,9 +13,8 @@ use tokio::time::{Instant, sleep};
 
 use super::{Outcome, Permit, Reconfiguration};
 use crate::{
-    network::Target,
     rpc::{Identity, JoinAnswer, ReconfigurationRpc},
-    transport::Peer,
+    transport::Target,
     types::raft_node_id,
 };
 
@@ -84,7 +83,7 @@ impl Reconfiguration {
         let timeout = config.timeouts.silence;
         let mut problem = None;
         for address in addresses {
-            let server = Target::any_directory(Peer { node_id: Peer::ANY_NODE, address: Some(address.clone()) });
+            let server = Target::any_node(&address);
             let mut answer = self.network.ask(&server, &request, timeout).await;
             if let Ok(JoinAnswer::AskLeader(leader)) = &answer {
                 answer = self.network.ask(&leader.into(), &request, timeout).await;

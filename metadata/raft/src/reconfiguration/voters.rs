@@ -17,7 +17,11 @@ use tokio::{
 };
 
 use super::{Outcome, Permit, Reconfiguration};
-use crate::{network::Target, rpc::ReconfigurationRpc, transport::Peer, types::raft_node_id};
+use crate::{
+    rpc::ReconfigurationRpc,
+    transport::{Peer, Target},
+    types::raft_node_id,
+};
 
 impl Reconfiguration {
     /// See [`crate::RaftNode::change_voters`].
@@ -171,7 +175,7 @@ impl Reconfiguration {
             return Ok((self.config().directory_id, self.config().endpoint.clone()));
         }
         let identity = self.identify(&Target::any_directory(Peer::static_voter(id))).await?;
-        if identity.is_newcomer || identity.generation != self.network.generation {
+        if identity.is_newcomer || identity.generation != self.network.generation.number {
             return Err(VoterChangeError::NotReady(format!("voter {id} has not caught up with the leader yet")));
         }
         Ok((Uuid::from_bytes(identity.directory_id), identity.endpoint))

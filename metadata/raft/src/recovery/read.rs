@@ -142,7 +142,7 @@ pub fn read(config: &RaftNodeConfig, damage: &mut Vec<String>) -> io::Result<Opt
         Vec::new()
     });
     let metadata = StoredMetadata::new(&with_sidecar(image, sidecar)?, &point, replay.epochs.starts());
-    check_features(&metadata.image)?;
+    check_features(&metadata.image, metadata.is_dynamic)?;
     let features = &metadata.image.features;
     let has_records = features.metadata_version.is_some() || features.metadata_log_id.is_some();
     Ok(has_records.then_some(metadata))

@@ -12,7 +12,7 @@ const SEALED: &[u8] = b"\0\0\0\x08\"sealed\"";
 
 fn address() -> Address {
     let (cluster_id, senders_log) = ("cluster".to_owned(), SendersLog::NotStated);
-    Address { cluster_id, from: 2, to: 3, generation: 4, directories: None, senders_log }
+    Address { cluster_id, from: 2, to: 3, generation: Generation::new(4, false), directories: None, senders_log }
 }
 
 fn bytes(parts: &[&[u8]]) -> Bytes {
@@ -23,19 +23,24 @@ fn bytes(parts: &[&[u8]]) -> Bytes {
 fn an_address_in_each_format() {
     let with = |from, to| Address { directories: Some(Directories { from, to }), ..address() };
     let zero_directories = bytes(&[&FORMAT_3[..FORMAT_2.len()], &[0; 32]]);
+    let after_dynamic_take = bytes(&[&[4], &zero_directories[1..]]);
     for (address, golden) in [
         (address(), FORMAT_2),
         (with(Uuid::from_bytes([b'A'; 16]), Uuid::from_bytes([b'B'; 16])), FORMAT_3),
         (with(Uuid::ZERO, Uuid::ZERO), &zero_directories),
+        (Address { generation: Generation::new(4, true), ..with(Uuid::ZERO, Uuid::ZERO) }, &after_dynamic_take),
         (
-            Address { cluster_id: String::new(), to: -1, generation: 0, ..address() },
+            Address { cluster_id: String::new(), to: -1, generation: Generation::default(), ..address() },
             b"\x02\0\0\0\0\0\0\0\x02\xff\xff\xff\xff\0\0\0\0",
         ),
     ] {
         assert_eq!(json_request(&address, &HandoverRpc::Sealed), bytes(&[golden, SEALED]));
         assert_eq!(read_address(bytes(&[golden, SEALED])), Ok((address, bytes(&[SEALED]))));
     }
-    assert_eq!(read_address(bytes(&[FORMAT_1])), Ok((Address { generation: 0, ..address() }, Bytes::new())));
+    assert_eq!(
+        read_address(bytes(&[FORMAT_1])),
+        Ok((Address { generation: Generation::default(), ..address() }, Bytes::new()))
+    );
 }
 
 #[test]
@@ -45,7 +50,7 @@ fn an_address_that_is_incomplete_or_of_an_unknown_format_is_refused() {
             assert!(read_address(bytes(&[&golden[..length]])).is_err(), "{length} bytes of {golden:?}");
         }
     }
-    for format in [0, 4, 255] {
+    for format in [0, 5, 255] {
         assert!(read_address(bytes(&[&[format], &FORMAT_3[1..]])).is_err(), "format {format}");
     }
     for cluster_id in [&b"\0\0\0\x01\xff"[..], b"\xff\xff\xff\xff"] {
@@ -147,7 +152,7 @@ fn a_request_of_0_2_0_in_generation_0_is_read() {
     request.extend([0, 0, 0, 2, 0, 0, 0, 3]);
     put_json(&mut request, &HandoverRpc::Sealed);
     let (address, body) = read_address(request.into()).unwrap();
-    assert_eq!((address.from, address.to, address.generation, address.directories), (2, 3, 0, None));
+    assert_eq!((address.from, address.to, address.generation.number, address.directories), (2, 3, 0, None));
     assert_eq!(read_json::<HandoverRpc>(body).unwrap(), HandoverRpc::Sealed);
 }
 

@@ -38,7 +38,7 @@ fn from_voter_2() -> Address {
         cluster_id: "cluster".to_owned(),
         from: 2,
         to: 1,
-        generation: 0,
+        generation: Default::default(),
         directories: None,
         senders_log: Default::default(),
     }

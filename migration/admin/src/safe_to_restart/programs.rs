@@ -6,10 +6,7 @@ use futures_util::future::join_all;
 use kedge_collector::link::Link;
 use kedge_metadata_state::{
     BrokerId, MetadataVersion,
-    metadata_version::{
-        DYNAMIC_KRAFT_VERSION, GROUP_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE,
-        supported_features,
-    },
+    metadata_version::{GROUP_VERSION_FEATURE, KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE, supported_features},
 };
 use kedge_metadata_store::handover::VoterMode;
 use kedge_net::connector::SharedConnector;
@@ -39,10 +36,10 @@ pub fn is_of_kafka_4(feature: &str, level: i16) -> bool {
     }
 }
 
-/// Kedge does not run at a level that it does not support, and does not hand a dynamic quorum over.
+/// Kedge does not run at a level that it does not support.
 pub fn excludes_handover(feature: &str, level: i16) -> bool {
     let (lowest, highest) = supported_features().get(feature).copied().unwrap_or_default();
-    !(lowest..=highest).contains(&level) || (feature == KRAFT_VERSION_FEATURE && level >= DYNAMIC_KRAFT_VERSION)
+    !(lowest..=highest).contains(&level)
 }
 
 /// Asks these voters at once.
@@ -83,7 +80,7 @@ mod tests {
     fn only_levels_at_which_kedge_cannot_be_mixed_in_exclude_a_handover() {
         let excluded = [16, 17, 33, 34].map(|level| excludes_handover(METADATA_VERSION_FEATURE, level));
         assert_eq!(excluded, [true, false, false, true]);
-        assert_eq!([0, 1].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
+        assert_eq!([1, 2].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
         assert_eq!([0, 1].map(|level| excludes_handover("share.version", level)), [false, true]);
         assert!(!excludes_handover("group.version", 1));
     }

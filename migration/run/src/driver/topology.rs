@@ -17,10 +17,7 @@ use kedge_client::{
 use kedge_collector::link::{Limit, Link};
 use kedge_config::host_and_port;
 use kedge_inspect::apache;
-use kedge_metadata_state::{
-    BrokerId,
-    metadata_version::{KRAFT_VERSION_FEATURE, METADATA_VERSION_FEATURE},
-};
+use kedge_metadata_state::{BrokerId, metadata_version::METADATA_VERSION_FEATURE};
 use kedge_migration::{decide::BrokerKind, node_api::MetadataAuthority};
 use kedge_plan::{
     procedure::{Node, Procedure},
@@ -136,17 +133,15 @@ pub async fn nodes(
     Ok((cluster_id, nodes))
 }
 
-/// Whether the quorum is dynamic, and the other features at which Kedge cannot run.
-async fn features(places: &Places, address: &str) -> Result<(bool, Vec<String>), ToolError> {
+/// The features at which Kedge cannot run.
+async fn features(places: &Places, address: &str) -> Result<Vec<String>, ToolError> {
     let link = Link::open(&places.logins.controllers, address, LIMIT).await.map_err(ToolError::new)?;
     let features = &link.served().finalized_features;
     if features.iter().all(|it| it.name != METADATA_VERSION_FEATURE) {
         return Err(ToolError(format!("{address} does not know the feature levels yet")));
     }
     let excluding = features.iter().filter(|it| excludes_handover(&it.name, it.max_version_level));
-    let (of_quorum, others): (Vec<_>, Vec<_>) = excluding.partition(|it| it.name == KRAFT_VERSION_FEATURE);
-    let others = others.iter().map(|it| format!("{} is at level {}", it.name, it.max_version_level));
-    Ok((!of_quorum.is_empty(), others.collect()))
+    Ok(excluding.map(|it| format!("{} is at level {}", it.name, it.max_version_level)).collect())
 }
 
 async fn read_once(mut places: Places, addresses: &Addresses, surveyed: &Procedure) -> Result<Topology, Failure> {
@@ -161,14 +156,14 @@ async fn read_once(mut places: Places, addresses: &Addresses, surveyed: &Procedu
     let cluster = Cluster::at(&procedure, places).map_err(failed)?;
     let status = cluster.status(procedure.voters().next().is_some()).await?;
     let leader = status.active_controller.and_then(|id| nodes.get(&id)?.voter_address.as_deref());
-    let (has_dynamic_quorum, unsupported_features) = match leader.filter(|_| procedure.is_move()) {
+    let unsupported_features = match leader.filter(|_| procedure.is_move()) {
         Some(address) => features(&cluster.places, address).await.map_err(not_yet)?,
         None if procedure.is_move() && status.phase >= Phase::Final => {
             return Err(Failure::NotYet("the quorum has no leader".to_owned()));
         }
-        None => (false, Vec::new()),
+        None => Vec::new(),
     };
-    Ok(Topology { nodes, status, has_dynamic_quorum, unsupported_features })
+    Ok(Topology { nodes, status, unsupported_features })
 }
 
 /// Waits for at most `timeout` until the cluster answers. It blocks.

@@ -193,8 +193,7 @@ impl ConsumerGroup {
     }
 
     pub(in super::super) fn classic_join(&mut self, request: JoinRequest, turn: &Turn<'_>) -> JoinReply {
-        let member_id = request.member_id.clone();
-        self.try_classic_join(request, turn).unwrap_or_else(|error| JoinReply::refused(error, &member_id))
+        self.try_classic_join(request, turn).unwrap_or_else(|error| JoinReply::refused(error, ""))
     }
 
     fn try_classic_join(&mut self, mut request: JoinRequest, turn: &Turn<'_>) -> Result<JoinReply, ErrorCode> {
@@ -205,7 +204,8 @@ impl ConsumerGroup {
         for (_, other) in self.members.iter().filter(|(id, member)| member.is_classic() && **id != member_id) {
             common = other.protocols().filter_map(|protocol| common.get(&protocol.name).copied()).collect();
         }
-        if request.protocol_type != CONSUMER_PROTOCOL_TYPE || common.is_empty() {
+        let is_migration_disabled = !settings.may_upgrade && !settings.may_downgrade;
+        if is_migration_disabled || request.protocol_type != CONSUMER_PROTOCOL_TYPE || common.is_empty() {
             return Err(ErrorCode::INCONSISTENT_GROUP_PROTOCOL);
         }
         if !has_id && instance_id.is_none() && request.requires_known_member_id {

@@ -1,13 +1,13 @@
 //! The wire form of the requests that a Kedge voter sends in Kafka's Raft protocol.
 //!
-//! Except for a pre-vote, they use the versions from before KIP-853. Static voters need no directory IDs and no endpoints, and
-//! Apache Kafka 4 still serves them.
+//! In a dynamic quorum, they name the directories of both voters and the leader's endpoint (KIP-853). Static voters need neither, so except
+//! for a pre-vote, they use the earlier versions, which Apache Kafka 3.7 serves too.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use kedge_controller_shell::api::quorum::METADATA_TOPIC;
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
 use kedge_metadata_store::{LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Candidacy};
 use kedge_net::client::{ClientError, NodeConnection};
 use kedge_protocol::{
@@ -19,10 +19,12 @@ use kedge_protocol::{
     },
     wire::Records,
 };
-use kedge_raft::{KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk, limits::FETCH_SIZE_BYTES_MAX};
+use kedge_raft::{KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk, Target, limits::FETCH_SIZE_BYTES_MAX};
 
 /// The first version with `ReplicaState`.
 const FETCH_VERSION: i16 = 15;
+/// The first version with `ReplicaDirectoryId`.
+const DYNAMIC_FETCH_VERSION: i16 = 17;
 /// The first version of Vote with `PreVote`.
 const PRE_VOTE_VERSION: i16 = 2;
 
@@ -30,6 +32,8 @@ const PRE_VOTE_VERSION: i16 = 2;
 pub(super) struct Sender {
     pub(super) node_id: BrokerId,
     pub(super) cluster_id: String,
+    pub(super) directory_id: Uuid,
+    pub(super) endpoint: Option<VoterEndpoint>,
 }
 
 /// Returns the only partition of a response, or its top-level error.
@@ -91,20 +95,28 @@ impl Sender {
     pub(super) async fn send(
         &self,
         connection: &mut NodeConnection,
+        target: &Target,
         request: KafkaRequest,
         timeout: Duration,
     ) -> Result<KafkaResponse, ClientError> {
+        let is_dynamic = target.directory_id.is_some();
+        let version = i16::from(is_dynamic);
+        // Zero and −1 stand for any. The earlier versions leave these fields out.
+        let voter = target.directory_id.map_or((-1, Uuid::ZERO), |directory_id| (target.peer.node_id, directory_id));
         match request {
-            KafkaRequest::Fetch(ask) => fetched(connection.call(FETCH_VERSION, &self.fetch(ask), timeout).await?),
-            KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => {
-                fetched_snapshot(connection.call(0, &self.fetch_snapshot(epoch, snapshot_id, position), timeout).await?)
+            KafkaRequest::Fetch(ask) => {
+                let version = if is_dynamic { DYNAMIC_FETCH_VERSION } else { FETCH_VERSION };
+                fetched(connection.call(version, &self.fetch(ask), timeout).await?)
             }
+            KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => fetched_snapshot(
+                connection.call(version, &self.fetch_snapshot(epoch, snapshot_id, position), timeout).await?,
+            ),
             KafkaRequest::Vote(candidacy) => {
-                let version = if candidacy.is_pre_vote { PRE_VOTE_VERSION } else { 0 };
-                voted(connection.call(version, &self.vote(candidacy), timeout).await?)
+                let version = if candidacy.is_pre_vote { PRE_VOTE_VERSION } else { version };
+                voted(connection.call(version, &self.vote(voter, candidacy), timeout).await?)
             }
             KafkaRequest::BeginEpoch { epoch } => {
-                let begun = connection.call(0, &self.begin_epoch(epoch), timeout).await?;
+                let begun = connection.call(version, &self.begin_epoch(voter, epoch), timeout).await?;
                 let partition = only(begun.error_code, begun.topics.into_iter().flat_map(|topic| topic.partitions))?;
                 Ok(response(
                     partition.leader_id,
@@ -113,7 +125,7 @@ impl Sender {
                 ))
             }
             KafkaRequest::EndEpoch { epoch, successor_id } => {
-                let ended = connection.call(0, &self.end_epoch(epoch, successor_id), timeout).await?;
+                let ended = connection.call(version, &self.end_epoch(epoch, successor_id), timeout).await?;
                 let partition = only(ended.error_code, ended.topics.into_iter().flat_map(|topic| topic.partitions))?;
                 Ok(response(
                     partition.leader_id,
@@ -129,6 +141,7 @@ impl Sender {
             current_leader_epoch: ask.current_leader_epoch,
             fetch_offset: ask.fetch_offset,
             last_fetched_epoch: ask.last_fetched_epoch,
+            replica_directory_id: self.directory_id,
             ..Default::default()
         };
         FetchRequest {
@@ -150,6 +163,7 @@ impl Sender {
             current_leader_epoch: epoch,
             snapshot_id: fetch_snapshot_request::SnapshotId { end_offset: id.end_offset, epoch: id.leader_epoch },
             position,
+            replica_directory_id: self.directory_id,
             ..Default::default()
         };
         FetchSnapshotRequest {
@@ -163,27 +177,48 @@ impl Sender {
         }
     }
 
-    fn vote(&self, candidacy: Candidacy) -> VoteRequest {
+    fn vote(&self, (voter_id, voter_directory_id): (BrokerId, Uuid), candidacy: Candidacy) -> VoteRequest {
         let partition = vote_request::PartitionData {
             candidate_epoch: candidacy.epoch,
             candidate_id: candidacy.candidate_id,
             last_offset_epoch: candidacy.log_end.leader_epoch,
             last_offset: candidacy.log_end.end_offset,
             pre_vote: candidacy.is_pre_vote,
+            candidate_directory_id: self.directory_id,
+            voter_directory_id,
             ..Default::default()
         };
         let topic = vote_request::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-        VoteRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], ..Default::default() }
+        VoteRequest { cluster_id: Some(self.cluster_id.clone()), voter_id, topics: vec![topic] }
     }
 
-    fn begin_epoch(&self, leader_epoch: i32) -> BeginQuorumEpochRequest {
-        let partition =
-            begin_quorum_epoch_request::PartitionData { leader_id: self.node_id, leader_epoch, ..Default::default() };
+    fn begin_epoch(
+        &self,
+        (voter_id, voter_directory_id): (BrokerId, Uuid),
+        leader_epoch: i32,
+    ) -> BeginQuorumEpochRequest {
+        let partition = begin_quorum_epoch_request::PartitionData {
+            leader_id: self.node_id,
+            leader_epoch,
+            voter_directory_id,
+            ..Default::default()
+        };
         let topic = begin_quorum_epoch_request::TopicData {
             topic_name: METADATA_TOPIC.to_owned(),
             partitions: vec![partition],
         };
-        BeginQuorumEpochRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], ..Default::default() }
+        let endpoint = |VoterEndpoint { listener_name: name, host, port }| begin_quorum_epoch_request::LeaderEndpoint {
+            name,
+            host,
+            port,
+        };
+        let leader_endpoints = self.endpoint.iter().cloned().map(endpoint).collect();
+        BeginQuorumEpochRequest {
+            cluster_id: Some(self.cluster_id.clone()),
+            voter_id,
+            topics: vec![topic],
+            leader_endpoints,
+        }
     }
 
     fn end_epoch(&self, leader_epoch: i32, successor_id: BrokerId) -> EndQuorumEpochRequest {
@@ -191,10 +226,20 @@ impl Sender {
             leader_id: self.node_id,
             leader_epoch,
             preferred_successors: vec![successor_id],
+            preferred_candidates: vec![end_quorum_epoch_request::ReplicaInfo {
+                candidate_id: successor_id,
+                candidate_directory_id: Uuid::ZERO,
+            }],
             ..Default::default()
         };
         let topic =
             end_quorum_epoch_request::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-        EndQuorumEpochRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], ..Default::default() }
+        let endpoint = |VoterEndpoint { listener_name: name, host, port }| end_quorum_epoch_request::LeaderEndpoint {
+            name,
+            host,
+            port,
+        };
+        let leader_endpoints = self.endpoint.iter().cloned().map(endpoint).collect();
+        EndQuorumEpochRequest { cluster_id: Some(self.cluster_id.clone()), topics: vec![topic], leader_endpoints }
     }
 }

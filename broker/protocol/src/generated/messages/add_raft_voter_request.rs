@@ -5,7 +5,7 @@ use crate::api::ApiKey;
 use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message, Request};
-/// `AddRaftVoterRequest` of `AddRaftVoterRequest`, versions 0–0.
+/// `AddRaftVoterRequest` of `AddRaftVoterRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AddRaftVoterRequest {
     /// ClusterId: `string 0+ null=0+`.
@@ -18,6 +18,8 @@ pub struct AddRaftVoterRequest {
     pub voter_directory_id: Uuid,
     /// Listeners: `[]Listener 0+`.
     pub listeners: Vec<Listener>,
+    /// AckWhenCommitted: `bool 1+ default=true`.
+    pub ack_when_committed: bool,
 }
 impl Default for AddRaftVoterRequest {
     fn default() -> Self {
@@ -27,6 +29,7 @@ impl Default for AddRaftVoterRequest {
             voter_id: 0,
             voter_directory_id: Default::default(),
             listeners: Default::default(),
+            ack_when_committed: true,
         }
     }
 }
@@ -37,6 +40,11 @@ impl Body for AddRaftVoterRequest {
         out.i32(self.voter_id);
         out.uuid(self.voter_directory_id);
         out.structs(true, version, "AddRaftVoterRequest.Listeners", &self.listeners);
+        if version >= 1 {
+            out.bool(self.ack_when_committed);
+        } else if !self.ack_when_committed {
+            out.not_in_version("AddRaftVoterRequest.AckWhenCommitted", version);
+        }
         out.uvarint(0);
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
@@ -47,6 +55,7 @@ impl Body for AddRaftVoterRequest {
             voter_id: input.i32(),
             voter_directory_id: input.uuid(),
             listeners: input.structs(true, version, "Listeners"),
+            ack_when_committed: if version >= 1 { input.bool() } else { true },
         };
         input.skip_tags();
         input.enter(outer);
@@ -62,20 +71,23 @@ impl Sample for AddRaftVoterRequest {
         this.voter_id = sample::bits(random) as i32;
         this.voter_directory_id = sample::uuid(random);
         this.listeners = sample::vec(random, |random| Listener::sample(version, random));
+        if version >= 1 {
+            this.ack_when_committed = random() & 1 == 1;
+        }
         this
     }
 }
 impl Message for AddRaftVoterRequest {
     const NAME: &'static str = "AddRaftVoterRequest";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
 }
 impl Request for AddRaftVoterRequest {
     const KEY: ApiKey = ApiKey::ADD_RAFT_VOTER;
     type Response = super::add_raft_voter_response::AddRaftVoterResponse;
 }
-/// `Listener` of `AddRaftVoterRequest`, versions 0–0.
+/// `Listener` of `AddRaftVoterRequest`, versions 0–1.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Listener {
     /// Name: `string 0+`.

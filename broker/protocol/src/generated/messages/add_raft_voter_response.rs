@@ -3,7 +3,7 @@
 #[cfg(feature = "test-util")]
 use crate::sample::{self, Sample};
 use crate::wire::{Body, Decoder, Encoder, Message};
-/// `AddRaftVoterResponse` of `AddRaftVoterResponse`, versions 0–0.
+/// `AddRaftVoterResponse` of `AddRaftVoterResponse`, versions 0–1.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AddRaftVoterResponse {
     /// ThrottleTimeMs: `int32 0+`.
@@ -50,7 +50,7 @@ impl Sample for AddRaftVoterResponse {
 impl Message for AddRaftVoterResponse {
     const NAME: &'static str = "AddRaftVoterResponse";
     const MIN_VERSION: i16 = 0;
-    const MAX_VERSION: i16 = 0;
+    const MAX_VERSION: i16 = 1;
     const FIRST_FLEXIBLE: i16 = 0;
     fn throttle_time_ms(&mut self) -> Option<&mut i32> {
         Some(&mut self.throttle_time_ms)

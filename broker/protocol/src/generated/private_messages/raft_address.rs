@@ -5,7 +5,7 @@ use crate::sample::{self, Sample};
 use crate::uuid::Uuid;
 use crate::wire::{Body, Decoder, Encoder, Message};
 use bytes::Bytes;
-/// `RaftAddress` of `RaftAddress`, versions 1–3.
+/// `RaftAddress` of `RaftAddress`, versions 1–4.
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct RaftAddress {
     /// Format: `int8 1+`.
@@ -83,6 +83,6 @@ impl Sample for RaftAddress {
 impl Message for RaftAddress {
     const NAME: &'static str = "RaftAddress";
     const MIN_VERSION: i16 = 1;
-    const MAX_VERSION: i16 = 3;
+    const MAX_VERSION: i16 = 4;
     const FIRST_FLEXIBLE: i16 = i16::MAX;
 }

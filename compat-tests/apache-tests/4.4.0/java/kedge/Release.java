@@ -3,6 +3,7 @@ package kedge;
 import static scala.jdk.javaapi.CollectionConverters.asJava;
 
 import java.io.IOException;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import kafka.server.ControllerServer;
@@ -16,6 +17,9 @@ import org.apache.kafka.common.requests.ApiVersionsResponse;
 import org.apache.kafka.common.security.auth.SecurityProtocol;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.metadata.properties.MetaProperties;
+import org.apache.kafka.metadata.properties.MetaPropertiesEnsemble;
+import org.apache.kafka.metadata.properties.PropertiesUtils;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
 import scala.collection.Seq;
 
@@ -62,8 +66,13 @@ final class Release {
         return node.shared.socketFactory();
     }
 
-    /** Kafka's formatter has written the bootstrap records. */
-    void beforeControllerStarts(ControllerServer controller) {}
+    /** The test kit gives its controllers other directory IDs than it has formatted them with. */
+    void beforeControllerStarts(ControllerServer controller) throws IOException {
+        String directory = node.config.metadataLogDir();
+        MetaProperties identity = node.shared.metaPropsEnsemble().logDirProps().get(directory);
+        Path file = Path.of(directory, MetaPropertiesEnsemble.META_PROPERTIES_NAME);
+        PropertiesUtils.writePropertiesFile(identity.toProperties(), file.toString(), false);
+    }
 
     void afterBrokerHasStarted() {}
 

@@ -24,6 +24,9 @@ final class ReleasePatches {
         patcher.append(formatter, "calculateEffectiveReleaseVersion", "$_ = kedge.Features.released($_);");
         patcher.append(formatter, "calculateEffectiveFeatureLevels", "$_ = kedge.Features.ofKedge($_);");
 
+        // The tests ask for the unreleased version 6 of InitProducerId.
+        patcher.prepend("org.apache.kafka.common.message.ApiMessageType", "highestSupportedVersion", "$1 = false;");
+
         // The test kit binds its ports in advance, and passes the sockets to the servers. A process needs the port free.
         String sockets = "org.apache.kafka.common.test.PreboundSocketFactoryManager";
         String reserve = "return kedge.Hooks.reservePort(getOrCreateSocketFactory($1), $2);";

@@ -21,10 +21,10 @@ use serde_json::json;
 
 use super::*;
 
-const NEWEST: ClassPath = ClassPath::Kafka4_4_0;
+pub(super) const NEWEST: ClassPath = ClassPath::Kafka4_4_0;
 
 /// A JVM that starts beside many others can miss the short sessions of the other tests.
-fn default_sessions() -> Properties {
+pub(super) fn default_sessions() -> Properties {
     Properties::new().with("broker.session.timeout.ms", 9_000)
 }
 
@@ -372,7 +372,7 @@ fn ten_thousand_partitions() {
 }
 
 /// Every connection between nodes, and the load, use TLS and SASL. The first listener of each broker is for the test's own requests.
-fn secured_nodes(site: &TestSite, credentials: &Credentials) -> Vec<Kedge> {
+pub(super) fn secured_configs(site: &TestSite, credentials: &Credentials) -> Vec<KafkaConfig> {
     let node = "user_node=\"hare\" username=\"node\" password=\"hare\"";
     let common = credentials
         .stores_of("node")
@@ -399,24 +399,31 @@ fn secured_nodes(site: &TestSite, credentials: &Credentials) -> Vec<Kedge> {
             .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
             .with("transaction.state.log.replication.factor", 2)
     });
-    Kedge::start_all(site, controllers.into_iter().chain(brokers).map(|config| with_all(config, &common)))
+    controllers.into_iter().chain(brokers).map(|config| with_all(config, &common)).collect()
 }
 
-#[test]
-fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
+/// Does something to the nodes of [`secured_configs`], while a user with ACLs writes and reads and has a transaction open. `act` also gets
+/// a check of those ACLs.
+pub(super) fn with_security(
+    site: &TestSite,
+    credentials: &Credentials,
+    nodes: Vec<Node>,
+    act: impl FnOnce(&mut Journey, &dyn Fn()),
+) {
     const MALLORY: Login = Login::Password("SCRAM-SHA-512", "mallory", "fox");
-    let site = TestSite::new("apache_4").unwrap();
-    let credentials = Credentials::new(&site);
-    let nodes = secured_nodes(&site, &credentials);
     let plain = nodes[3].bootstrap();
-    let secure = [3, 4].map(|index| nodes[index].address_of("SECURE")).join(",");
+    let secure = [3, 4]
+        .map(|index| {
+            nodes[index].config().properties().get("listeners").unwrap().rsplit_once("://").unwrap().1.to_owned()
+        })
+        .join(",");
     for line in [
         "configs --alter --entity-type users --entity-name alice --add-config SCRAM-SHA-512=[password=tiger]",
         "configs --alter --entity-type users --entity-name mallory --add-config SCRAM-SHA-512=[password=fox]",
         "acls --add --allow-principal User:alice --producer --consumer --topic orders --topic payments --group * --transactional-id *",
         "topics --create --topic payments --replica-assignment 1:2",
     ] {
-        run_tool(&site, &plain, line);
+        run_tool(site, &plain, line);
     }
     let alice = json!({
         "bootstrap.servers": secure,
@@ -426,7 +433,7 @@ fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
         "sasl.username": "alice",
         "sasl.password": "tiger",
     });
-    let mut journey = of_nodes(&site, nodes.into_iter().map(Node::Kedge).collect(), &alice);
+    let mut journey = of_nodes(site, nodes, &alice);
     assert_eq!(journey.handover.command("status", &[]).exit_code(), Some(4), "the tool must authenticate");
     journey.handover.login = Some(credentials.client_file(Login::Password("PLAIN", "node", "hare")));
     let assert_acls_hold = || {
@@ -441,32 +448,42 @@ fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
 
     let mut command = Python::command(&client_source("open_transaction.py"), ["payments"]).unwrap();
     command.env("CLIENT_SETTINGS", alice.to_string());
-    let mut transaction = ManagedProcess::spawn(&site, "open-transaction", command).unwrap();
+    let mut transaction = ManagedProcess::spawn(site, "open-transaction", command).unwrap();
     transaction.wait_for_log_line(&["the transaction is open"], SOON).unwrap();
 
-    journey.handover.write_files();
-    journey.replace_with_apache(1);
-    journey.replace_with_apache(2);
-    let (apache_id, watched) = journey.handover.hand_quorum_over();
-    journey.record(watched);
-    assert_acls_hold();
-    journey.handover.node(apache_id).process().kill_hard();
-    journey.wait_for_take_back(apache_id, 1);
-    journey.replace_with_apache(apache_id);
-    journey.handover.wait_until_led_by("kedge");
-    journey.record(journey.handover.change_leader("start"));
-    let [second_id, passive_id, _] = journey.handover.followers_first("apache-kafka")[..] else { unreachable!() };
-    journey.replace_with_apache(second_id);
-    journey.fail_over_to_lagging_voter([apache_id, second_id, passive_id], |_| ());
-    journey.replace_with_kedge(apache_id);
-    journey.handover.wait_until_led_by("apache-kafka");
-    journey.record(journey.handover.change_leader("take"));
-    journey.replace_with_kedge(second_id);
-    journey.handover.wait_until_led_by("kedge");
-    journey.replace_with_kedge(2);
+    act(&mut journey, &assert_acls_hold);
     assert_acls_hold();
 
     assert!(transaction.terminate_and_wait(SOON).unwrap().success());
     transaction.wait_for_log_line(&["committed: before after"], SOON).unwrap();
     journey.end();
+}
+
+#[test]
+fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
+    let site = TestSite::new("apache_4").unwrap();
+    let credentials = Credentials::new(&site);
+    let nodes = Kedge::start_all(&site, secured_configs(&site, &credentials)).into_iter().map(Node::Kedge).collect();
+    with_security(&site, &credentials, nodes, |journey, assert_acls_hold| {
+        journey.handover.write_files();
+        journey.replace_with_apache(1);
+        journey.replace_with_apache(2);
+        let (apache_id, watched) = journey.handover.hand_quorum_over();
+        journey.record(watched);
+        assert_acls_hold();
+        journey.handover.node(apache_id).process().kill_hard();
+        journey.wait_for_take_back(apache_id, 1);
+        journey.replace_with_apache(apache_id);
+        journey.handover.wait_until_led_by("kedge");
+        journey.record(journey.handover.change_leader("start"));
+        let [second_id, passive_id, _] = journey.handover.followers_first("apache-kafka")[..] else { unreachable!() };
+        journey.replace_with_apache(second_id);
+        journey.fail_over_to_lagging_voter([apache_id, second_id, passive_id], |_| ());
+        journey.replace_with_kedge(apache_id);
+        journey.handover.wait_until_led_by("apache-kafka");
+        journey.record(journey.handover.change_leader("take"));
+        journey.replace_with_kedge(second_id);
+        journey.handover.wait_until_led_by("kedge");
+        journey.replace_with_kedge(2);
+    });
 }

@@ -10,15 +10,15 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::{MetadataVersion, Record, split_mix::mix};
+use kedge_metadata_state::{MetadataVersion, Record, split_mix::mix, voters::VoterSet};
 use kedge_metadata_store::{LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, handover::Candidacy};
 use kedge_protocol::{
-    ErrorCode,
-    batch::{BatchHeader, BatchIter},
+    ErrorCode, Message,
+    batch::{BatchBuilder, BatchHeader, BatchIter, ControlType},
 };
 use kedge_raft::{
-    KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk,
-    entry::{EncodedUnit, EntryBuilder, MetadataEntry},
+    KafkaBody, KafkaRequest, KafkaResponse, SnapshotChunk, Target,
+    entry::{BatchContent, EncodedUnit, EntryBuilder, MetadataEntry, read_batch},
     in_process::{InProcessNetwork, KafkaVoter},
 };
 use parking_lot::{Mutex, MutexGuard};
@@ -29,7 +29,7 @@ use tokio::{
     time::{Instant, sleep, sleep_until, timeout},
 };
 
-use super::mixed::History;
+use super::mixed::{History, identity};
 use crate::support::timeouts;
 
 pub(super) struct ApacheKafka {
@@ -92,6 +92,17 @@ impl State {
             end_offset: header.next_offset(),
             leader_epoch: header.partition_leader_epoch,
         })
+    }
+
+    /// The last VotersRecord, and the offset after it. That is 0 if it is in the snapshot.
+    fn voters_record(&self) -> Option<(i64, VoterSet)> {
+        let voters =
+            |(header, batch): &(BatchHeader, Bytes)| match header.is_control().then(|| read_batch(batch).unwrap().1)? {
+                BatchContent::Voters(voters) => Some((header.next_offset(), voters)),
+                _ => None,
+            };
+        let in_snapshot = || Some((0, voters(&batches_in(&self.snapshot.as_ref()?.1).next()?)?.1));
+        self.batches.iter().rev().find_map(voters).or_else(in_snapshot)
     }
 
     fn leader(&self) -> LeaderAndEpoch {
@@ -227,8 +238,30 @@ impl ApacheKafka {
         }
     }
 
-    fn others(&self) -> impl Iterator<Item = i32> {
-        self.voter_ids.iter().copied().filter(|id| *id != self.id)
+    fn voters_in(&self, state: &State) -> Vec<i32> {
+        state.voters_record().map_or(self.voter_ids.clone(), |(_, voters)| voters.iter().map(|it| it.id).collect())
+    }
+
+    pub(super) fn voters(&self) -> Vec<i32> {
+        self.voters_in(&self.state())
+    }
+
+    /// If it leads and may change the voters: removes this one, or adds it. At least three remain.
+    pub(super) fn toggle_voter(&self, id: i32) -> bool {
+        self.update(|state| {
+            let Some((end_offset, voters)) = state.voters_record() else { return false };
+            let mut changed: Vec<_> = voters.iter().filter(|voter| voter.id != id).cloned().collect();
+            changed.extend(voters.get(id).is_none().then(|| identity(id)));
+            if state.followers.is_none() || state.high_watermark < end_offset || id == self.id || changed.len() < 3 {
+                return false;
+            }
+            let record = VoterSet::from_iter(changed).to_record().to_bytes(0).unwrap();
+            let mut batch = BatchBuilder::new(state.end().end_offset).partition_leader_epoch(state.epoch).control();
+            batch.append_control(1, ControlType::KRaftVoters, &record);
+            state.append(&batch.build());
+            state.followers.as_mut().unwrap().entry(id).or_insert((-1, Instant::now()));
+            true
+        })
     }
 
     pub(super) fn epoch(&self) -> i32 {
@@ -301,16 +334,23 @@ impl ApacheKafka {
     }
 
     async fn call(&self, to: i32, request: KafkaRequest) -> Option<KafkaResponse> {
-        let response = self.network.transport(self.id).call_kafka(to, request, timeouts().silence).await.ok()?;
+        let response = self
+            .network
+            .transport(self.id)
+            .call_kafka(&Target::member(to, None), request, timeouts().silence)
+            .await
+            .ok()?;
         self.update(|state| state.observe(self.id, response.leader));
         Some(response)
     }
 
     /// One round of a leader: it resigns without a majority, and announces itself to the voters that do not fetch.
     async fn lead(self: &Arc<Self>, epoch: i32) {
-        let Some(followers) = self.state().followers.clone() else { return };
+        let Some(mut followers) = self.state().followers.clone() else { return };
+        let voters = self.voters();
+        followers.retain(|id, _| voters.contains(id));
         let in_contact = followers.values().filter(|(_, at)| at.elapsed() < timeouts().silence * 3 / 2).count();
-        if in_contact < self.voter_ids.len() / 2 {
+        if in_contact < voters.len() / 2 {
             return self
                 .update(|state| state.observe(self.id, LeaderAndEpoch { leader_id: None, leader_epoch: epoch + 1 }));
         }
@@ -329,13 +369,16 @@ impl ApacheKafka {
         let (leader, log_end) = self.update(|state| (state.leader(), state.end()));
         let candidacy = Candidacy { candidate_id: self.id, epoch: leader.leader_epoch, log_end, is_pre_vote };
         let mut calls = JoinSet::new();
-        for to in self.others() {
+        let voters = self.voters();
+        for to in voters.iter().copied().filter(|id| *id != self.id) {
             let transport = self.network.transport(self.id);
             let request = KafkaRequest::Vote(candidacy);
-            calls.spawn(async move { (to, transport.call_kafka(to, request, timeouts().election).await) });
+            calls.spawn(async move {
+                (to, transport.call_kafka(&Target::member(to, None), request, timeouts().election).await)
+            });
         }
         let mut votes = 1;
-        while votes <= self.voter_ids.len() / 2 {
+        while votes <= voters.len() / 2 {
             let Some(answered) = calls.join_next().await else { return false };
             let (from, Ok(response)) = answered.unwrap() else { continue };
             self.update(|state| state.observe(self.id, response.leader));
@@ -357,6 +400,14 @@ impl ApacheKafka {
                 state.observe(self.id, LeaderAndEpoch { leader_id: None, leader_epoch: state.epoch + 1 });
             }
         });
+        // Like an observer in Kafka, it asks the bootstrap servers for the leader.
+        if !self.voters().contains(&self.id) {
+            let ask = MetadataFetch { current_leader_epoch: 0, fetch_offset: 0, last_fetched_epoch: 0, max_wait_ms: 0 };
+            for to in self.voter_ids.iter().filter(|id| **id != self.id) {
+                self.call(*to, KafkaRequest::Fetch(ask)).await;
+            }
+            return;
+        }
         if !self.ask_for_votes(true).await {
             return;
         }
@@ -376,7 +427,8 @@ impl ApacheKafka {
             state.observe(self.id, LeaderAndEpoch { leader_id: None, leader_epoch: epoch });
             self.history.elected(state.epoch, self.id);
             state.leader_id = Some(self.id);
-            state.followers = Some(self.others().map(|id| (id, (-1, Instant::now()))).collect());
+            let others = self.voters_in(state).into_iter().filter(|id| *id != self.id);
+            state.followers = Some(others.map(|id| (id, (-1, Instant::now()))).collect());
             state.high_watermark = -1;
             let first = MetadataEntry::leader_change(state.epoch, state.end().end_offset, 1, self.id, &self.voter_ids);
             state.append(&first.batch);
@@ -456,11 +508,12 @@ impl ApacheKafka {
         if common.leader_epoch != ask.last_fetched_epoch || common.end_offset < ask.fetch_offset {
             return KafkaBody::Diverging(common);
         }
+        let voters = self.voters_in(state);
         let followers = state.followers.as_mut().unwrap();
         followers.insert(from, (ask.fetch_offset, Instant::now()));
-        let mut offsets: Vec<i64> = followers.values().map(|(offset, _)| *offset).collect();
+        let mut offsets: Vec<i64> = voters.iter().filter_map(|id| Some(followers.get(id)?.0)).collect();
         offsets.sort_unstable();
-        let on_majority = offsets[offsets.len() - self.voter_ids.len() / 2];
+        let on_majority = offsets[offsets.len() - voters.len() / 2];
         if on_majority > state.end_of_epoch(state.epoch - 1).end_offset.max(state.high_watermark) {
             state.high_watermark = on_majority;
             let committed = state.batches.iter().take_while(|(header, _)| header.next_offset() <= on_majority);

@@ -7,12 +7,17 @@ use std::{
     time::Duration,
 };
 
+use kedge_metadata_state::{
+    Uuid,
+    voters::{Voter, VoterEndpoint},
+};
 use kedge_metadata_store::{
     Candidate, ControllerTerm, Fence, MetadataStore, Outcome,
     handover::{VoterMode, VoterStatus, plan_take},
+    voter_change::VoterChange,
 };
 use kedge_protocol::batch::{BatchHeader, BatchIter};
-use kedge_raft::{HandoverError, RaftNode, RaftNodeConfig, WriteThread, config::METADATA_LOG_DIR};
+use kedge_raft::{HandoverError, RaftNode, RaftNodeConfig, WriteThread, config::METADATA_LOG_DIR, initial_voters};
 use parking_lot::Mutex;
 use tokio::time::{sleep, timeout};
 
@@ -66,9 +71,35 @@ fn configure(config: &mut RaftNodeConfig) {
     config.retention.retention_size_bytes_max = 12_000;
 }
 
+/// A node as a voter of a dynamic quorum.
+pub(super) fn identity(id: i32) -> Voter {
+    let endpoint = VoterEndpoint { listener_name: "CONTROLLER".to_owned(), host: "host".to_owned(), port: id as u16 };
+    Voter { id, directory_id: Uuid::from_u128(1_000 + id as u128), endpoint }
+}
+
+/// Also formats the node as an initial voter, unless it has a directory.
+fn configure_dynamic(config: &mut RaftNodeConfig) {
+    configure(config);
+    let voters: Vec<Voter> = std::mem::take(&mut config.voter_ids).into_iter().map(identity).collect();
+    config.bootstrap_servers = voters.iter().map(|voter| voter.endpoint.address()).collect();
+    let own = identity(config.node_id);
+    (config.directory_id, config.endpoint) = (own.directory_id, Some(own.endpoint));
+    if !config.metadata_log_dir.exists() {
+        initial_voters::write(&config.metadata_log_dir, &voters.into_iter().collect(), 1).unwrap();
+    }
+}
+
 impl Mixed {
     /// Kedge voters with the IDs from 1, and some metadata.
     pub(super) async fn start(voters_count: i32) -> Mixed {
+        Mixed::start_with(voters_count, configure).await
+    }
+
+    pub(super) async fn start_dynamic(voters_count: i32) -> Mixed {
+        Mixed::start_with(voters_count, configure_dynamic).await
+    }
+
+    async fn start_with(voters_count: i32, configure: fn(&mut RaftNodeConfig)) -> Mixed {
         let voter_ids: Vec<i32> = (1..=voters_count).collect();
         let mut mixed = Mixed {
             cluster: Cluster::start_with(&voter_ids, configure).await,
@@ -86,22 +117,57 @@ impl Mixed {
     /// The same after a handover. Returns the Apache Kafka leader first, and Kedge's former leader second.
     pub(super) async fn under_apache_kafka(voters_count: i32) -> (Mixed, Vec<i32>) {
         let (mut mixed, ids) = Mixed::with_apache_follower(voters_count).await;
-        assert_eq!(mixed.hand_over().await, Ok(ids[0]));
-        mixed.apache_leader().await;
-        mixed.write(3).await;
-        mixed.caught_up().await;
+        mixed.let_apache_kafka_lead(ids[0]).await;
         (mixed, ids)
     }
 
     /// The same before the seal. Returns the Apache Kafka follower first, and the leader second.
     pub(super) async fn with_apache_follower(voters_count: i32) -> (Mixed, Vec<i32>) {
-        let mut mixed = Mixed::start(voters_count).await;
-        let ids = mixed.follower_and_leader_first().await;
-        mixed.cluster.node(ids[0]).release().await.unwrap();
-        mixed.replace_with_apache(ids[0]).await.unwrap();
-        mixed.write(3).await;
-        mixed.caught_up().await;
-        (mixed, ids)
+        Mixed::start(voters_count).await.release_follower().await
+    }
+
+    pub(super) async fn release_follower(mut self) -> (Mixed, Vec<i32>) {
+        let ids = self.follower_and_leader_first().await;
+        self.cluster.node(ids[0]).release().await.unwrap();
+        self.replace_with_apache(ids[0]).await.unwrap();
+        self.write(3).await;
+        self.caught_up().await;
+        (self, ids)
+    }
+
+    pub(super) async fn let_apache_kafka_lead(&mut self, successor_id: i32) {
+        assert_eq!(self.hand_over().await, Ok(successor_id));
+        self.apache_leader().await;
+        self.write(3).await;
+        self.caught_up().await;
+    }
+
+    /// Whether no node that runs knows of a change that has left out a voter.
+    pub(super) fn are_all_voters(&self) -> bool {
+        let of_kedge = self.cluster.running().into_iter().filter_map(|node| Some(node.dynamic_voters()?.iter().len()));
+        of_kedge
+            .chain(self.apache.values().map(|it| it.voters().len()))
+            .all(|count| count == self.cluster.voter_ids.len())
+    }
+
+    /// Asks Kedge's leader for a change until its VotersRecord is committed.
+    pub(super) async fn change_under_kedge(&mut self, change: VoterChange) {
+        let (id, is_addition) = match &change {
+            VoterChange::Add(voter) => (voter.id, true),
+            VoterChange::Remove { id, .. } => (*id, false),
+        };
+        let mut outcome = Ok(());
+        for _ in 0..20 {
+            // A write follows the record.
+            self.write(1).await;
+            let leader = self.cluster.leader().await;
+            if leader.metadata_log().recorded_voters().is_none_or(|voters| voters.get(id).is_some() == is_addition) {
+                return;
+            }
+            outcome = leader.change_voters(change.clone(), Duration::from_secs(2)).await;
+            sleep(Duration::from_millis(500)).await;
+        }
+        panic!("{change:?}: {outcome:?}\n{}", self.describe());
     }
 
     pub(super) async fn follower_and_leader_first(&self) -> Vec<i32> {
@@ -190,6 +256,9 @@ impl Mixed {
         if self.terms.get(&id).is_none_or(|term| term.controller_epoch != epoch) {
             self.terms.insert(id, store.campaign(Candidate { node_id: id, at: 1 }).await.ok()?);
         }
+        if node.is_dynamic() && node.wait_for_unrecorded_voters(Duration::ZERO).await {
+            store.commit_voters_record(&self.terms[&id]).await.ok()?;
+        }
         let outcomes =
             store.commit(Fence::ControllerTerm(&self.terms[&id]), vec![topic_unit(self.writes)]).await.ok()?;
         self.record_log(&node);
@@ -248,7 +317,9 @@ impl Mixed {
         if self.plan_take(&ready).is_some() {
             self.take(&ready).await;
         }
-        self.write(1).await;
+        for id in &ids {
+            self.change_under_kedge(VoterChange::Add(identity(*id))).await;
+        }
         until("no voter is passive", || (!self.cluster.running().iter().any(is_passive)).then_some(())).await;
         self.caught_up().await;
         self.cluster.shared_bytes();

@@ -5,10 +5,12 @@
 //! - `scenarios`: one test for each step and each crash.
 //! - `temporary_leader`: the election of a passive voter whose log is ahead of Apache Kafka's.
 //! - `take_back`: the passive voters take the quorum back by themselves.
+//! - `dynamic`: voters that change while either program leads.
 //! - `simulation`: seeded runs of random steps and faults.
 //! - `model_check`: every order of steps, on an abstract quorum that uses the real rules.
 
 mod apache_kafka;
+mod dynamic;
 mod mixed;
 mod model_check;
 mod scenarios;

@@ -6,10 +6,11 @@
 use std::time::Duration;
 
 use kedge_metadata_state::split_mix::Random;
+use kedge_metadata_store::voter_change::VoterChange;
 use kedge_raft::{RaftNode, crash_points::HANDOVER_NAMES};
 use tokio::time::{sleep, timeout};
 
-use super::mixed::{Mixed, is_passive};
+use super::mixed::{Mixed, identity, is_passive};
 use crate::support::simulation::{Counts, replays, simulate};
 
 const STEPS: usize = 120;
@@ -70,6 +71,23 @@ impl Run {
         }
     }
 
+    /// Asks every node that believes that it leads to remove a voter, or to add it again. Kedge may be left with half a change.
+    async fn change_voters(&mut self) {
+        let id = 1 + self.below(self.mixed.cluster.voter_ids.len()) as i32;
+        let is_changed = self.mixed.apache.values().any(|voter| voter.toggle_voter(id));
+        self.count("change by Apache Kafka", is_changed);
+        for leader in self.mixed.cluster.running().into_iter().filter(|node| node.established_epoch().is_some()) {
+            let before = leader.dynamic_voters().unwrap();
+            let change = match before.get(id) {
+                Some(_) if before.iter().len() <= 3 => continue,
+                Some(voter) => VoterChange::Remove { id, directory_id: voter.directory_id },
+                None => VoterChange::Add(identity(id)),
+            };
+            let _ = leader.change_voters(change, Duration::from_millis([5, 500][self.below(2)])).await;
+            self.count("change by Kedge", leader.dynamic_voters() != Some(before));
+        }
+    }
+
     /// Plans a take with the voters that are ready, and sends it to most of them.
     async fn take(&mut self, ids: &[i32]) {
         let is_ready = |id: &i32| self.mixed.kedge(*id).is_some_and(|node| node.status().is_ready_for_take());
@@ -93,7 +111,7 @@ impl Run {
         let can_vote = |node: &RaftNode| is_passive(node) && !node.status().is_newcomer && node.stopped().is_none();
         let passive_count = self.mixed.cluster.running().into_iter().filter(can_vote).count();
         let apache_count = self.mixed.apache.len();
-        if apache_count > 0 && apache_count + passive_count > ids.len() / 2 {
+        if self.mixed.are_all_voters() && apache_count > 0 && apache_count + passive_count > ids.len() / 2 {
             self.mixed.write(1).await;
             self.count("failover", true);
         }
@@ -104,7 +122,10 @@ impl Run {
         let running = self.mixed.cluster.running();
         let passive: Vec<i32> = running.iter().map(RaftNode::node_id).collect();
         let is_running_passive = |node: &RaftNode| is_passive(node) && node.stopped().is_none();
-        if !running.iter().all(is_running_passive) || self.mixed.plan_take(&passive).is_none() {
+        if !running.iter().all(is_running_passive)
+            || !self.mixed.are_all_voters()
+            || self.mixed.plan_take(&passive).is_none()
+        {
             return self.repair(ids).await;
         }
         self.repair_links_and_crash_points(ids);
@@ -135,9 +156,20 @@ impl Run {
 }
 
 async fn run(seed: u64) -> Counts {
-    let mixed = Mixed::start(if seed.is_multiple_of(3) { 5 } else { 3 }).await;
+    run_on(Mixed::start(if seed.is_multiple_of(3) { 5 } else { 3 }).await, seed, false).await
+}
+
+/// Three voters never change, and so get the same checks as static ones.
+async fn run_dynamic(seed: u64) -> Counts {
+    run_on(Mixed::start_dynamic(3 + (seed % 3) as i32).await, seed, true).await
+}
+
+async fn run_on(mixed: Mixed, seed: u64, changes_voters: bool) -> Counts {
     let mut run = Run { mixed, random: Random::new(seed), generation: None, counts: Counts::new() };
     for _ in 0..STEPS {
+        if changes_voters && run.below(5) == 0 {
+            run.change_voters().await;
+        }
         run.step().await;
         sleep(Duration::from_millis([0, 10, 300, 1_500][run.below(4)])).await;
         let is_acknowledged = run.mixed.try_write().await;
@@ -150,6 +182,15 @@ async fn run(seed: u64) -> Counts {
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
     simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "take back", "failover", "write"], run);
+}
+
+#[test]
+fn the_same_holds_while_both_programs_change_the_voters() {
+    simulate(
+        "KEDGE_HANDOVER_SEEDS",
+        &["seal", "take", "change by Apache Kafka", "change by Kedge", "write"],
+        run_dynamic,
+    );
 }
 
 #[test]

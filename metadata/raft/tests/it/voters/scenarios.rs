@@ -7,7 +7,6 @@ use kedge_metadata_store::{
     MetadataStore,
     voter_change::{VoterChange, VoterChangeError},
 };
-use kedge_raft::HandoverError;
 use tokio::time::sleep;
 
 use super::quorum::{CHANGE_TIMEOUT, Quorum};
@@ -82,8 +81,6 @@ async fn a_static_quorum_is_upgraded_only_while_all_voters_answer() {
     quorum.upgrade().await.unwrap();
     quorum.add(4).await.unwrap();
     quorum.check().await;
-    assert_eq!(quorum.node(down).unwrap().release().await, Err(HandoverError::DynamicQuorum));
-    assert_eq!(quorum.leader().await.hand_over(&[down].into()).await, Err(HandoverError::DynamicQuorum));
 
     // The old list in controller.quorum.voters no longer matters.
     for id in 1..=4 {

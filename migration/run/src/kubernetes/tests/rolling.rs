@@ -29,7 +29,7 @@ fn procedure(change: Change, number: u32) -> Procedure {
     let surveyed =
         rolling::for_survey(change, "cluster".to_owned(), &nodes.keys().copied().collect(), "0.3.0".to_owned());
     let status = ClusterStatus { phase: Phase::Final, ..ClusterStatus::default() };
-    let cluster = Topology { nodes, status, has_dynamic_quorum: false, unsupported_features: Vec::new() };
+    let cluster = Topology { nodes, status, unsupported_features: Vec::new() };
     rolling::procedure(surveyed, (number, format!("op{number}")), &survey, cluster).unwrap()
 }
 

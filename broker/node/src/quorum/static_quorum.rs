@@ -46,8 +46,7 @@ impl Drop for Upgrade {
 pub(crate) fn needs_static_quorum(request: &NodeRequest) -> bool {
     matches!(
         request,
-        NodeRequest::HandoverCommand { .. }
-            | NodeRequest::Command { command: Command::Start { .. } | Command::Rollback(_) | Command::Undo { .. }, .. }
+        NodeRequest::Command { command: Command::Start { .. } | Command::Rollback(_) | Command::Undo { .. }, .. }
     )
 }
 

@@ -58,7 +58,7 @@ pub struct AclsArgs {
     #[arg(long, value_name = "ADDRESS")]
     deny_host: Vec<String>,
     /// Operation to allow or deny: All, Read, Write, Create, Delete, Alter, Describe, ClusterAction, DescribeConfigs,
-    /// AlterConfigs, IdempotentWrite, CreateTokens or DescribeTokens. Can be repeated.
+    /// AlterConfigs, IdempotentWrite, CreateTokens, DescribeTokens or TwoPhaseCommit. Can be repeated.
     #[arg(long, value_name = "OPERATION")]
     operation: Vec<String>,
     /// Topic that the ACLs apply to, or '*' for all topics. Can be repeated.

@@ -1,4 +1,4 @@
-# The tests of Apache Kafka that do not pass against Kedge, and why. A run fails if another test fails, if a listed test passes, or if
+# The tests of Apache Kafka 3.9.2 that do not pass against Kedge, and why. A run fails if another test fails, if a listed test passes, or if
 # one fails in another way than its entry says.
 #
 #   kind        wording, difference, limit, jvm or not-run. `Kind` in compat-tests/harness/src/apache_tests/expected.rs describes them.
@@ -159,7 +159,7 @@
       - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
 
 - kind: limit
-  reason: Kedge supports metadata.version 17 to 21.
+  reason: Kedge supports metadata.version 17 to 33.
   fails_with:
     "but Kedge supports only 17":
       - AlterUserScramCredentialsRequestTest#testMetadataVersionTooLow

@@ -1,18 +1,399 @@
+# The tests of Apache Kafka 4.4.0 that do not pass against Kedge, and why. The file of 3.9.2 describes the format.
+
+- kind: wording
+  reason: Kedge's error messages are in its own words.
+  assertions:
+    - BootstrapControllersIntegrationTest.java:108
+    - BootstrapControllersIntegrationTest.java:184
+    - ConfigCommandIntegrationTest.java:105
+    - ConsumerGroupHeartbeatRequestTest.scala:324
+    - ConsumerProtocolMigrationTest.scala:518
+    - KRaftClusterTest.java:1393
+    - PlaintextAdminIntegrationTest.scala:1120
+    - PlaintextAdminIntegrationTest.scala:1130
+    - PlaintextAdminIntegrationTest.scala:1138
+    - PlaintextAdminIntegrationTest.scala:1146
+    - PlaintextAdminIntegrationTest.scala:1157
+    - PlaintextAdminIntegrationTest.scala:1167
+    - PlaintextAdminIntegrationTest.scala:1178
+    - PlaintextAdminIntegrationTest.scala:1188
+    - PlaintextAdminIntegrationTest.scala:1198
+    - PlaintextAdminIntegrationTest.scala:1208
+    - PlaintextAdminIntegrationTest.scala:1219
+    - PlaintextAdminIntegrationTest.scala:1229
+    - PlaintextAdminIntegrationTest.scala:1239
+    - PlaintextAdminIntegrationTest.scala:1253
+    - PlaintextAdminIntegrationTest.scala:1265
+    - PlaintextAdminIntegrationTest.scala:3034
+    - PlaintextAdminIntegrationTest.scala:3081
+    - PlaintextAdminIntegrationTest.scala:3695
+    - PlaintextAdminIntegrationTest.scala:3697
+    - PlaintextConsumerAssignorsTest.scala:260
+    - ProduceRequestTest.java:454
+    - ReassignPartitionsCommandTest.java:497
+    - TestUtils.java:602
+  tests:
+    - BootstrapControllersIntegrationTest#testPutBrokersInBootstrapControllersConfig
+    - BootstrapControllersIntegrationTest#testUpdateFeaturesByControllers
+    - BootstrapControllersIntegrationTest#testUpdateFeatures
+    - ConfigCommandIntegrationTest#testExitWithNonZeroStatusOnUpdatingUnallowedConfig
+    - ConsumerGroupHeartbeatRequestTest#testEmptyConsumerGroupId
+    - ConsumerProtocolMigrationTest#testOnlineMigrationWithNonEmptyUserDataInAssignment
+    - KRaftClusterTest#testOverlyLargeCreateTopics
+    - PlaintextAdminIntegrationTest#testCreatePartitions
+    - PlaintextAdminIntegrationTest#testElectPreferredLeaders
+    - PlaintextAdminIntegrationTest#testInvalidAlterPartitionReassignments
+    - PlaintextAdminIntegrationTest#testInvalidIncrementalAlterConfigs
+    - PlaintextAdminIntegrationTest#testValidIncrementalAlterConfigs
+    - PlaintextConsumerAssignorsTest#testRemoteAssignorInvalid
+    - ProduceRequestTest#testProduceWithTimestampTooNew
+    - ProduceRequestTest#testProduceWithTimestampTooOld
+    - ReassignPartitionsCommandTest#testDisallowReplicationFactorChange
+
+- kind: difference
+  reason: The first epoch of a group is 1, as in Kafka 3.9. Kafka 4.4 begins with 2, and assigns partitions in batches.
+  fails_with:
+    "groupEpoch=2":
+      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeIncludesPartitionsPendingRevocation
+      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWithNewGroupCoordinator
+    "expected: <2> but was: <1>":
+      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsAccessibleWhenNewGroupCoordinatorIsEnabled
+      - ConsumerGroupHeartbeatRequestTest#testFencedMemberCanRejoinWithEpochZero
+      - ConsumerGroupHeartbeatRequestTest#testRejoiningStaticMemberGetsAssignmentsBackWhenNewGroupCoordinatorIsEnabled
+      - ConsumerGroupHeartbeatRequestTest#testStaticMemberRemovedAfterSessionTimeoutExpiryWhenNewGroupCoordinatorIsEnabled
+      - ConsumerGroupHeartbeatRequestTest#testUpdateConsumerGroupHeartbeatConfigSuccessful
+    "memberEpoch=2":
+      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatRebalance
+    "expected: <2> but was: <3>":
+      - ConsumerProtocolMigrationTest#testOnlineMigrationWithCooperativeAssignmentStrategyAndDynamicMembers
+      - ConsumerProtocolMigrationTest#testOnlineMigrationWithCooperativeAssignmentStrategyAndStaticMembers
+      - ConsumerProtocolMigrationTest#testOnlineMigrationWithEagerAssignmentStrategyAndDynamicMembers
+      - ConsumerProtocolMigrationTest#testOnlineMigrationWithEagerAssignmentStrategyAndStaticMembers
+    "expected: <Optional[4]> but was: <Optional[3]>":
+      - PlaintextAdminIntegrationTest#testDescribeGroups[2]
+
+- kind: difference
+  reason: A regular expression is resolved within the heartbeat that brings it, and not in the background.
+  fails_with:
+    "Unexpected assignment":
+      - AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegex
+      - AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegexWithDifferentMemberAcls
+      - AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegexWithTopicDescribeAclAddedAndRemoved
+
+- kind: difference
+  reason: Groups, and the topics of a group's offsets, are listed in another order.
+  fails_with:
+    "ListedGroup(":
+      - ListGroupsRequestTest#testListGroupsWithNewConsumerGroupProtocol
+    "expected: <HashSet(OffsetFetchResponseGroup(":
+      - OffsetFetchRequestTest#testMultiGroupsOffsetFetchWithNewConsumerGroupProtocol
+      - OffsetFetchRequestTest#testMultiGroupsOffsetFetchWithOldConsumerGroupProtocol
+
+- kind: difference
+  reason: A broker that has not seen __consumer_offsets yet answers COORDINATOR_LOAD_IN_PROGRESS.
+  fails_with:
+    "errorCode=14":
+      - OffsetFetchRequestTest#testGroupErrors
+
+- kind: difference
+  reason: A broker also offers the Fetch versions that Kafka 4 has removed, and a controller only those with topic IDs.
+  fails_with:
+    "Fetch(1): 4 to 18":
+      - BrokerApiVersionsCommandTest#testBrokerApiVersionsCommandOutput
+      - ClusterToolTest#testApiVersionsCommandOutputUsingBrokerServer
+      - ClusterToolTest#testApiVersionsCommandOutputUsingController
+
+- kind: difference
+  reason: As in Kafka 3.9, a Fetch below version 10 gets no zstd batch.
+  fails_with:
+    "expected: <0> but was: <76>":
+      - FetchRequestTest#testZStdCompressedTopic
+
+- kind: difference
+  reason: The default min.insync.replicas of 1 is not stored as a cluster-wide config.
+  fails_with:
+    "min.insync.replicas=1}> but was":
+      - KRaftClusterTest#testIncrementalAlterConfigs
+
+- kind: difference
+  reason: cordoned.log.dirs can be set at every metadata.version and through a controller, because the balancer uses it too.
+  fails_with:
+    "expected: <false> but was: <true>":
+      - CordonedLogDirsIntegrationTest#testFeatureNotEnabledStaticConfig
+    "but nothing was thrown":
+      - CordonedLogDirsIntegrationTest#testFeatureNotEnabled
+      - CordonedLogDirsIntegrationTest#testUpdateCordonedDirsViaController
+
+- kind: difference
+  reason: kraft.version 1 is accepted only alone in its request.
+  fails_with:
+    "Could not upgrade metadata.version to 18":
+      - FeatureCommandTest#testUpgradeWithReleaseVersion
+
+- kind: difference
+  reason: A new group's first record is that of its first generation. Kafka writes one of an empty group before.
+  fails_with:
+    "expected: <> but was: <consumer>":
+      - ConsoleConsumerTest#testGroupMetadataMessageFormatter
+
+- kind: difference
+  reason: The number of cleaner threads does not depend on log.cleaner.dedupe.buffer.size.
+  fails_with:
+    "but nothing was thrown":
+      - ConfigCommandIntegrationTest#testDynamicBrokerConfigUpdateUsingKraft
+
+- kind: difference
+  reason: A request in the middle of a SASL exchange closes the connection without a response.
+  fails_with:
+    "EOFException":
+      - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
+
+- kind: limit
+  reason: Kedge supports metadata.version 17 to 33.
+  fails_with:
+    "but Kedge supports only 17":
+      - AlterUserScramCredentialsRequestTest#testMetadataVersionTooLow
+      - BrokerRegistrationRequestTest#shouldRegisterWhenSupportedRangeAndNotMigrating
+      - BrokerRegistrationRequestTest#shouldRejectRegistrationWhenFeatureLevelTooHigh
+      - BrokerRegistrationRequestTest#shouldRejectRegistrationWithoutFeatureLevels
+      - BrokerRegistrationRequestTest#shouldRejectZkMigratingBrokerWhenFeatureLevelDoesNotSupportMigration
+      - FeatureCommandTest#testDescribeWithKRaftAndBootstrapControllers
+      - FeatureCommandTest#testDescribeWithKRaft
+      - FeatureCommandTest#testDescribeWithUnstableApiVersions
+      - FeatureCommandTest#testDescribeWithUnstableFeatureVersions
+      - FeatureCommandTest#testDowngradeMetadataVersionWithKRaft
+      - FeatureCommandTest#testUpgradeMetadataVersionWithKraft
+      - KRaftClusterTest#testCreatePartitions[1]
+      - KRaftClusterTest#testDirectToControllerCommunicationFailsOnOlderMetadataVersion
+      - KRaftClusterTest#testSingleControllerSingleBrokerCluster
+      - KRaftClusterTest#testStartupWithNonDefaultKControllerDynamicConfiguration
+      - KRaftClusterTest#testTopicDeletedAndRecreatedWhileBrokerIsDown
+      - KRaftClusterTest#testUpdateMetadataVersion
+    "expected: <7> but was: <17>":
+      - ApiVersionsResponseIntegrationTest#testSendV3ApiVersionsRequest
+      - ApiVersionsResponseIntegrationTest#testSendV4ApiVersionsRequest
+    "max_version_level:34":
+      - BootstrapControllersIntegrationTest#testDescribeFeaturesByControllers
+      - BootstrapControllersIntegrationTest#testDescribeFeatures
+
+- kind: limit
+  reason: Kedge cannot load Java plugins.
+  fails_with:
+    "Kedge cannot load":
+      - ConsumerGroupCommandAuthorizationTest#testDescribeGroupCliWithGroupDescribe
+      - KRaftClusterTest#testAuthorizerFailureFoundInControllerStartup
+      - KRaftClusterTest#testReconfigureControllerAuthorizer
+      - KRaftClusterTest#testReconfigureControllerClientQuotas
+
+- kind: limit
+  reason: Kedge has no tiered storage.
+  fails_with:
+    "LocalTieredStorage":
+      - GetOffsetShellTest#testGetOffsetsByEarliestLocalSpec
+      - GetOffsetShellTest#testGetOffsetsByEarliestTieredSpec
+      - GetOffsetShellTest#testGetOffsetsByLatestTieredSpec
+    "tiered storage is not supported":
+      - KRaftClusterTest#testCreateClusterAndCreateTopicWithRemoteLogManagerInstantiation
+      - KRaftClusterTest#testRemoteLogManagerInstantiation
+
+- kind: limit
+  reason: Kedge has no client telemetry, and so no client metrics configs.
+  fails_with:
+    "resource type 16":
+      - ConfigCommandIntegrationTest#testClientMetricsConfigUpdate
+      - PlaintextAdminIntegrationTest#testListClientMetricsResources
+      - PlaintextAdminIntegrationTest#testListConfigResources
+    "expected: <true> but was: <false>":
+      - ConfigCommandIntegrationTest#testIntervalMsParser
+    "Completed updating config for client-metric":
+      - ConfigCommandIntegrationTest#testNullStatusOnKraftCommandAlterClientMetrics
+
+- kind: limit
+  reason: Kedge does not have internal.segment.bytes, which Kafka has for its tests.
+  fails_with:
+    "Unknown topic config name: internal.segment.bytes":
+      - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
+      - PlaintextAdminIntegrationTest#testDeleteRecordsAfterCorruptRecords
+      - TopicCommandTest#testCreateWithInternalConfig
+
+- kind: limit
+  reason: Kedge does not have max.decompressed.message.bytes.
+  fails_with:
+    "expected: <87> but was: <0>":
+      - ProduceRequestTest#testBrokerDefaultMaxDecompressedMessageBytesAppliesToTopicWithoutOverride
+    "was not applied":
+      - ProduceRequestTest#testBrokerDefaultMaxDecompressedMessageBytesIsDynamicallyReconfigurable
+    "Unknown topic config name: max.decompressed":
+      - ProduceRequestTest#testMaxDecompressedMessageBytesIsDynamicallyReconfigurable
+    "timed out":
+      - ProduceRequestTest#testProduceRejectsCompressedRecordExceedingMaxDecompressedMessageBytes
+
+- kind: limit
+  reason: Without group.version=1, Kedge closes a connection that uses the consumer protocol. It ignores group.coordinator.rebalance.protocols.
+  fails_with:
+    "EOFException":
+      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWhenFeatureFlagNotEnabled
+      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenFeatureFlagNotEnabled
+    "errorCode=35":
+      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenDisabledByStaticConfig
+
+- kind: limit
+  reason: DescribeConfigs omits the broker configs of features that Kedge does not have.
+  fails_with:
+    "expected: <354> but was":
+      - PlaintextAdminIntegrationTest#testDescribeAndAlterConfigs
+
+- kind: limit
+  reason: log.dir.failure.timeout.ms is not implemented.
+  fails_with:
+    "NOT_RUNNING":
+      - LogDirFailureTest#testLogDirNotificationTimeout
+
+- kind: limit
+  reason: Kedge does not have the meter InvalidMessageCrcRecordsPerSec, which the test reads as its last step.
+  fails_with:
+    "expected: <1> but was: <0>":
+      - ProduceRequestTest#testCorruptLz4ProduceRequest
+
+- kind: limit
+  reason: The test also expects the APIs or features of share and streams groups, besides checking others.
+  fails_with:
+    "expected: <6> but was: <4>":
+      - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis
+      - ApiVersionsRequestTest#testApiVersionsRequestMetadataClusterCheckPass
+      - ApiVersionsRequestTest#testApiVersionsRequestThroughControllerListener
+      - ApiVersionsRequestTest#testApiVersionsRequest
+    "API keys in ApiVersionsResponse must match":
+      - ApiVersionsRequestTest#testApiVersionsRequestValidationV0ThroughControllerListener
+      - ApiVersionsRequestTest#testApiVersionsRequestValidationV0
+      - SaslApiVersionsRequestTest#testApiVersionsRequestBeforeSaslHandshakeRequest
+      - SaslApiVersionsRequestTest#testApiVersionsRequestWithUnsupportedVersion
+    "EOFException":
+      - AuthorizerIntegrationTest#testAuthorizationWithTopicExisting
+      - AuthorizerIntegrationTest#testAuthorizationWithTopicNotExisting
+    "expected: <true> but was: <false>":
+      - FeatureCommandTest#testDowngradeWithReleaseVersion
+
+- kind: jvm
+  reason: The test changes loggers that it has created in its own JVM. Kedge has only the loggers that it lists.
+  fails_with:
+    "Invalid broker logger":
+      - ConfigCommandIntegrationTest#testBrokerLoggerConfigUpdate
+    "Failed to find expected error":
+      - KRaftClusterTest#testSetLog4jConfigurations
+    "but was: <org.apache.kafka.common.errors.InvalidConfigurationException>":
+      - PlaintextAdminIntegrationTest#testIncrementalAlterConfigsForLog4jLogLevelsDoesNotWorkWithInvalidConfigs
+
+- kind: jvm
+  reason: The test reads a dynamic config from the server's KafkaConfig object.
+  fails_with:
+    "Timeout waiting for topic config":
+      - ConfigCommandIntegrationTest#testUpdateBrokerConfigNotAffectedByInvalidConfig
+    "expected: <2097152>":
+      - DynamicConfigChangeTest#testDynamicGroupCoordinatorConfigChange
+
+- kind: jvm
+  reason: The test reads what a metrics reporter or the Raft client in its own JVM has seen.
+  fails_with:
+    "expected: not <null>":
+      - EndToEndClusterIdTest#testEndToEndWithClassicProtocol
+      - EndToEndClusterIdTest#testEndToEndWithConsumerProtocol
+    "Assertion failed with an exception":
+      - KRaftClusterTest#testSnapshotCount
+
+- kind: jvm
+  reason: The test calls a part of Apache Kafka's server that has no equivalent outside the JVM.
+  fails_with:
+    "needs the JVM: ":
+      - AllocateProducerIdsRequestTest#testAllocateProducersIdSentToController
+      - AllocateProducerIdsRequestTest#testAllocateProducersIdSentToNonController
+      - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestErrorCode
+      - BootstrapControllersIntegrationTest#testIncrementalAlterConfigsByAllControllersWithDynamicQuorum
+      - BootstrapControllersIntegrationTest#testIncrementalAlterConfigsByControllers
+      - BootstrapControllersIntegrationTest#testIncrementalAlterConfigsBySingleControllerWithDynamicQuorum
+      - BootstrapControllersIntegrationTest#testIncrementalAlterConfigs
+      - ClientIdQuotaTest#testThrottledRequest
+      - ClientQuotasRequestTest#testAlterIpQuotasRequest
+      - ClusterToolTest#testListEndpointsArgumentWithBootstrapServer[2]
+      - DescribeLogDirsRequestTest#testDescribeLogDirsRequest
+      - DynamicConfigChangeTest#testDynamicGroupConfigChange
+      - DynamicConfigChangeTest#testDynamicTopicConfigChange
+      - DynamicConfigChangeTest#testIpQuotaConfigChange
+      - DynamicConfigChangeTest#testIpQuotaInitialization
+      - DynamicConnectionQuotaTest#testDynamicConnectionQuota
+      - DynamicConnectionQuotaTest#testDynamicIpConnectionRateQuota
+      - DynamicConnectionQuotaTest#testDynamicListenerConnectionCreationRateQuota
+      - DynamicConnectionQuotaTest#testDynamicListenerConnectionQuota
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupDeleted
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupMemberJoiningAndLeaving
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedConsumerGroupAndTombstoneRemoved
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedConsumerGroup
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleConsumerGroup
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithManualOffsetCommitsAndConsumerGroupMemberUnsubscribingAndResubscribing
+      - GroupCoordinatorIntegrationTest#testGroupCoordinatorPropagatesOffsetsTopicCompressionCodec
+      - KRaftClusterTest#testAbandonedFutureReplicaRecovered_mainReplicaInOfflineLogDir
+      - KRaftClusterTest#testAbandonedFutureReplicaRecovered_mainReplicaInOnlineLogDir
+      - KRaftClusterTest#testControllerFailover
+      - KRaftClusterTest#testCreateClusterAndPerformReassignment
+      - KRaftClusterTest#testDescribeQuorumRequestToControllers
+      - KRaftClusterTest#testRegisteredControllerEndpoints
+      - KRaftClusterTest#testTimedOutHeartbeats
+      - KRaftClusterTest#testUnregisterBroker
+      - LeaderEpochIntegrationTest#shouldAddCurrentLeaderEpochToMessagesAsTheyAreWrittenToLeader
+      - LogDirFailureTest#testReplicaFetcherThreadAfterLogDirFailureOnFollower
+      - LogManagerIntegrationTest#testIOExceptionOnLogSegmentCloseResultsInRecovery
+      - LogManagerIntegrationTest#testRestartBrokerNoErrorIfMissingPartitionMetadata
+      - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampAfterTruncate
+      - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampWithEmptyLog
+      - LogOffsetTest#testFetchOffsetByTimestampForMaxTimestampWithUnorderedTimestamps
+      - LogOffsetTest#testGetOffsetsAfterDeleteRecords
+      - LogOffsetTest#testGetOffsetsBeforeEarliestTime
+      - LogOffsetTest#testGetOffsetsBeforeLatestTime
+      - LogRecoveryTest#testHWCheckpointNoFailuresMultipleLogSegments
+      - LogRecoveryTest#testHWCheckpointNoFailuresSingleLogSegment
+      - LogRecoveryTest#testHWCheckpointWithFailuresMultipleLogSegments
+      - LogRecoveryTest#testHWCheckpointWithFailuresSingleLogSegment
+      - MetadataRequestTest#testAliveBrokersWithNoTopics[2]
+      - MetadataRequestTest#testIsrAfterBrokerShutDownAndJoinsBack[2]
+      - MetadataRequestTest#testReplicaDownResponse[2]
+      - MinInSyncReplicasConfigTest#testDefaultKafkaConfig
+      - PlaintextAdminIntegrationTest#testCreateTopicsReturnsConfigs
+      - PlaintextAdminIntegrationTest#testGroupConfigEvaluatedAfterBrokerRestart
+      - PlaintextAdminIntegrationTest#testNullConfigs
+      - ReplicationQuotasTest#shouldBootstrapTwoBrokersWithFollowerThrottle
+      - ReplicationQuotasTest#shouldBootstrapTwoBrokersWithLeaderThrottle
+      - ReplicationQuotasTest#shouldThrottleOldSegments
+      - ResetConsumerGroupOffsetTest#testResetOffsetsWithPartitionNoneLeader
+      - TopicCommandTest#testDescribeUnavailablePartitions[2]
+      - TopicCommandTest#testDescribeUnderMinIsrPartitions[2]
+      - TopicCommandTest#testDescribeUnderReplicatedPartitions[2]
+      - TransactionsTest#testAbortTransactionTimeout
+      - TransactionsTest#testCommitTransactionTimeout
+      - TransactionsTest#testFailureToFenceEpochWithTV1
+      - TransactionsTest#testFailureToFenceEpochWithTV2
+      - TransactionsTest#testInitTransactionsTimeout
+      - TransactionsTest#testRecoveryFromEpochOverflow
+      - TransactionsTest#testSendOffsetsToTransactionTimeout
+      - UncleanLeaderElectionTest#testTopicUncleanLeaderElectionEnableWithAlterTopicConfigsClassic[2]
+      - UncleanLeaderElectionTest#testTopicUncleanLeaderElectionEnableWithAlterTopicConfigsConsumer[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledByTopicOverrideClassic[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledByTopicOverrideConsumer[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledClassic[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionDisabledConsumer[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionEnabledByTopicOverrideClassic[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionEnabledByTopicOverrideConsumer[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionEnabledClassic[2]
+      - UncleanLeaderElectionTest#testUncleanLeaderElectionEnabledConsumer[2]
+      - UserClientIdQuotaTest#testThrottledRequest
+
+- kind: not-run
+  reason: The test needs a broker's metadata image. Before that, it can find a controller not registered yet, which depends on timing.
+  tests:
+    - KRaftClusterTest#testUnregisterController
+
 - kind: not-run
   reason: The test needs share groups or streams groups.
   tests:
-    - PlaintextAdminIntegrationTest#testAlterShareGroupOffsets
-    - PlaintextAdminIntegrationTest#testAlterStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testDeleteShareGroupOffsets
-    - PlaintextAdminIntegrationTest#testDeleteStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testDeleteStreamsGroups
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroups
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsForStatelessTopology
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsNotReady
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsWithTopologyDescription
-    - PlaintextAdminIntegrationTest#testListShareGroupOffsets
-    - PlaintextAdminIntegrationTest#testListStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testShareGroups
     - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithGroupReadAndTopicReadAcl
     - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithOperationAll
     - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithoutGroupReadAcl
@@ -72,13 +453,6 @@
     - AuthorizerIntegrationTest#testWriteShareGroupStateWithClusterAcl
     - AuthorizerIntegrationTest#testWriteShareGroupStateWithOperationAll
     - AuthorizerIntegrationTest#testWriteShareGroupStateWithoutClusterAcl
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupDeleted
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupMemberJoiningAndLeaving
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleStreamsGroup
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroup
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroupAndTombstoneRemoved
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithStreamsGroupMemberLeavingAndRejoining
-    - GroupCoordinatorIntegrationTest#testRecreatingConsumerOffsetsTopicWithStreamsGroup
     - ConfigCommandIntegrationTest#testAlterStreamsGroupHeartbeatInterval
     - ConfigCommandIntegrationTest#testAlterStreamsGroupNumOfStandbyReplicas
     - ConfigCommandIntegrationTest#testAlterStreamsGroupNumWarmupReplicas
@@ -87,3 +461,23 @@
     - ConfigCommandIntegrationTest#testDescribeStreamsGroupConfigs
     - DynamicConfigChangeTest#testDynamicShareCoordinatorConfigChange
     - DynamicConfigChangeTest#testDynamicShareGroupConfigChange
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupDeleted
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupMemberJoiningAndLeaving
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleStreamsGroup
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroup
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroupAndTombstoneRemoved
+    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithStreamsGroupMemberLeavingAndRejoining
+    - GroupCoordinatorIntegrationTest#testRecreatingConsumerOffsetsTopicWithStreamsGroup
+    - PlaintextAdminIntegrationTest#testAlterShareGroupOffsets
+    - PlaintextAdminIntegrationTest#testAlterStreamsGroupOffsets
+    - PlaintextAdminIntegrationTest#testDeleteShareGroupOffsets
+    - PlaintextAdminIntegrationTest#testDeleteStreamsGroupOffsets
+    - PlaintextAdminIntegrationTest#testDeleteStreamsGroups
+    - PlaintextAdminIntegrationTest#testDescribeStreamsGroups
+    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsForStatelessTopology
+    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsNotReady
+    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsWithTopologyDescription
+    - PlaintextAdminIntegrationTest#testListGroups
+    - PlaintextAdminIntegrationTest#testListShareGroupOffsets
+    - PlaintextAdminIntegrationTest#testListStreamsGroupOffsets
+    - PlaintextAdminIntegrationTest#testShareGroups

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TEST_CLUSTER_ID, TestSite, ToolOutput};
 use serde_json::Value;
 
-use super::{Kedge, SOON, tools::run_tool, wait_for};
+use super::{Kedge, SOON, cluster::node_id, node::Node, tools::run_tool, wait_for};
 
 /// Which implementation of `kafka-metadata-quorum.sh` to run.
 #[derive(Clone, Copy, Debug)]
@@ -147,4 +147,43 @@ pub fn kraft_version(site: &TestSite, broker: &str) -> String {
     let described = run_tool(site, broker, "features describe");
     let line = described.lines().find(|line| line.contains("kraft.version")).unwrap();
     line.split('\t').find_map(|field| field.strip_prefix("FinalizedVersionLevel: ")).unwrap().to_owned()
+}
+
+fn is_controller(config: &KafkaConfig) -> bool {
+    config.properties().get("process.roles") == Some("controller")
+}
+
+/// Starts separate controllers and brokers as a new dynamic quorum. `start` gets each node with the flags of its `storage format`.
+pub fn create(configs: Vec<KafkaConfig>, start: impl Fn(KafkaConfig, &[&str]) -> Node) -> Vec<Node> {
+    let controllers = || configs.iter().filter(|config| is_controller(config));
+    let addresses = Vec::from_iter(controllers().map(address)).join(",");
+    let voter = |config| format!("{id}@{}:directoryOfVoter{id}xA", address(config), id = node_id(config));
+    let voters = Vec::from_iter(controllers().map(voter)).join(",");
+    let start = |config: KafkaConfig| {
+        let flags = if is_controller(&config) { vec!["-I", &voters] } else { vec!["-N"] };
+        start(with_bootstrap_servers(config, &addresses), &flags)
+    };
+    let mut nodes: Vec<Node> = configs.into_iter().map(start).collect();
+    nodes.iter_mut().for_each(Node::wait_until_started);
+    nodes
+}
+
+/// The same on Apache Kafka 4.4, with its default levels except those of share and streams groups.
+pub fn create_on_apache_kafka(site: &TestSite, configs: Vec<KafkaConfig>) -> Vec<Node> {
+    create(configs, |config, flags| {
+        let config = config.with_version(ClassPath::Kafka4_4_0);
+        let line = format!(
+            "format -t {TEST_CLUSTER_ID} -c {} {} --feature share.version=0 --feature streams.version=0",
+            config.write().unwrap().display(),
+            flags.join(" ")
+        );
+        JavaTool::storage(site)
+            .of_version(ClassPath::Kafka4_4_0)
+            .args(line.split(' '))
+            .run()
+            .unwrap()
+            .success()
+            .unwrap();
+        Node::Apache(config.start_without_waiting().unwrap())
+    })
 }

@@ -202,7 +202,7 @@ fn check_kraft_version(
     // Kafka 4's tool includes this feature in `upgrade --release-version 3.9`, where an operator does not expect it.
     if updates_count > 1 {
         return Err(format!(
-            "this upgrade cannot be undone and rules out kedge handover, so it must be the only one in its request. {OWN_UPGRADE}"
+            "this upgrade cannot be undone and rules out a return to ZooKeeper, so it must be the only one in its request. {OWN_UPGRADE}"
         ));
     }
     if !metadata_version.is_dynamic_quorum_supported() {

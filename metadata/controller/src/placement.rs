@@ -110,7 +110,9 @@ fn alternate_racks(brokers: Vec<&BrokerRegistration>) -> Vec<&BrokerRegistration
 fn candidates(image: &Image) -> impl Iterator<Item = &BrokerRegistration> {
     let brokers = image.cluster.brokers.values().map(|broker| &**broker);
     brokers.filter(|broker| {
-        !broker.in_controlled_shutdown && !broker.is_cordoned() && !image.configs.is_cordoned(broker.broker_id)
+        // A registration keeps that mark when the shutdown is complete.
+        let is_shutting_down = broker.in_controlled_shutdown && !broker.fenced;
+        !is_shutting_down && !broker.is_cordoned() && !image.configs.is_cordoned(broker.broker_id)
     })
 }
 

@@ -246,4 +246,5 @@ pub(crate) struct Environment {
     pub(crate) clock: Clock,
     pub(crate) metrics: Arc<crate::VoterMetrics>,
     pub(crate) scrubs: Arc<crate::Scrubs>,
+    pub(crate) introductions: Arc<crate::introductions::Introductions>,
 }

@@ -40,7 +40,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fmt, fs, io,
     path::{Path, PathBuf},
-    sync::Arc,
 };
 
 use kedge_metadata_state::{
@@ -60,7 +59,6 @@ use crate::{
     core::{AppliedFile, read_applied},
     derived::DerivedLog,
     entry::{EncodedUnit, EntryBuilder},
-    members::Members,
     quorum_state::QuorumState,
     replay::{replay_from, with_sidecar},
     snapshot::{self, Point, SnapshotFiles, sidecar_records},
@@ -170,10 +168,10 @@ fn check_is_alone(config: &RaftNodeConfig, state: &QuorumState, dynamic: Option<
 }
 
 impl ForeignLog {
-    /// Whether Kedge was the only member of a dynamic quorum when it last ran here.
-    pub(crate) fn was_only_dynamic_voter(&self, config: &RaftNodeConfig) -> bool {
-        let members = self.written().map(|point| Members::new(Arc::new(point.membership.clone())));
-        members.is_some_and(|members| members.is_dynamic() && members.is_alone(config))
+    /// Whether Kedge was the only member of its quorum when it last ran here.
+    pub(crate) fn was_only_member(&self, config: &RaftNodeConfig) -> bool {
+        let own = raft_node_id(config.node_id);
+        self.written().is_some_and(|point| point.membership.nodes().map(|(id, _)| *id).eq([own]))
     }
 
     /// The last state that Kedge has stored: `kedge-applied` or the newest snapshot, whichever includes the later Raft entry. Their offsets

@@ -9,7 +9,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_metadata_state::{MetadataLogId, split_mix::Random};
-use kedge_metadata_store::{FetchVerdict, handover::VoterRequest};
+use kedge_metadata_store::{FetchVerdict, LeaderAndEpoch, handover::VoterRequest};
 use kedge_protocol::ErrorCode;
 use parking_lot::Mutex;
 
@@ -44,15 +44,12 @@ impl KafkaVoter for RaftNode {
                     FetchVerdict::Diverging(end) => KafkaBody::Diverging(end),
                     FetchVerdict::Records => KafkaBody::Records { records, high_watermark: state.high_watermark },
                 };
-                return KafkaResponse { leader: state.leader, body };
+                return response_of(state.leader, body);
             }
             KafkaRequest::FetchSnapshot { epoch, snapshot_id, position } => {
                 let read = log.read_snapshot(from, epoch, snapshot_id, position, CHUNK_SIZE_BYTES);
                 let (chunk, state) = read.unwrap_or_else(|_| (Err(ErrorCode::SNAPSHOT_NOT_FOUND), log.fetch_state()));
-                return KafkaResponse {
-                    leader: state.leader,
-                    body: chunk.map_or_else(KafkaBody::Code, KafkaBody::SnapshotChunk),
-                };
+                return response_of(state.leader, chunk.map_or_else(KafkaBody::Code, KafkaBody::SnapshotChunk));
             }
             KafkaRequest::Vote(candidacy) => VoterRequest::Vote(candidacy),
             KafkaRequest::BeginEpoch { epoch } => VoterRequest::BeginEpoch { leader_id: from, epoch },
@@ -60,8 +57,14 @@ impl KafkaVoter for RaftNode {
         };
         let response = self.answer_voter(request).await;
         let body = if response.is_granted { KafkaBody::VoteGranted } else { KafkaBody::Code(response.error) };
-        KafkaResponse { leader: response.leader, body }
+        response_of(response.leader, body)
     }
+}
+
+/// A response that names the leader's address. On this network, a node's port is its ID.
+pub fn response_of(leader: LeaderAndEpoch, body: KafkaBody) -> KafkaResponse {
+    let leader_address = leader.leader_id.and_then(|id| Some(("host".to_owned(), u16::try_from(id).ok()?)));
+    KafkaResponse { leader, leader_address, body }
 }
 
 /// Small, so that a test's log and snapshots take several responses.

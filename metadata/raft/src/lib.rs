@@ -74,6 +74,7 @@ mod handover_calls;
 pub mod in_process;
 pub mod initial_log;
 pub mod initial_voters;
+pub mod introductions;
 mod leadership;
 pub mod limits;
 mod members;

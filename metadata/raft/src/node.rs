@@ -30,6 +30,7 @@ use crate::{
         take_back::TakeBack,
     },
     handover_calls::announce_seal,
+    introductions::Introductions,
     limits::RPC_SIZE_BYTES_MAX,
     metadata_log::MetadataLog,
     metrics::VoterMetrics,
@@ -82,7 +83,14 @@ impl RaftNode {
         clock: Clock,
     ) -> Result<RaftNode, StartError> {
         config.check()?;
-        let environment = Environment { config, transport, clock, metrics: Arc::default(), scrubs: Arc::default() };
+        let environment = Environment {
+            config,
+            transport,
+            clock,
+            metrics: Arc::default(),
+            scrubs: Arc::default(),
+            introductions: Arc::default(),
+        };
         let (mode, modes) = watch::channel(supervisor::open(&environment).await?);
         let (failure_sender, failure) = watch::channel(None);
         let (commands, received) = mpsc::channel(COMMANDS_MAX);
@@ -252,6 +260,11 @@ impl RaftNode {
         self.mode().dynamic_voters()
     }
 
+    /// What the requests and responses of Kafka's protocol have said about other nodes.
+    pub fn introductions(&self) -> &Introductions {
+        &self.inner.environment.introductions
+    }
+
     /// Whether this node is a voter, and not an observer of a dynamic quorum.
     pub fn is_voter(&self) -> bool {
         self.inner.environment.config.is_voter(self.dynamic_voters().as_ref())
@@ -313,7 +326,9 @@ impl RaftNode {
     pub async fn hand_over(&self, candidates: &BTreeSet<i32>) -> Result<i32, HandoverError> {
         let environment = &self.inner.environment;
         let voter = self.openraft().ok_or(HandoverError::NotLeader)?;
-        let (epoch, successor_id) = voter.seal(candidates).await?;
+        let members = voter.leadership.members();
+        let can_stand = |id: &i32| !members.get(*id).is_some_and(|it| self.introductions().has_other_directory(it));
+        let (epoch, successor_id) = voter.seal(&candidates.iter().copied().filter(can_stand).collect()).await?;
         let (generation, voters) = (voter.generation_number(), voter.leadership.members().voters());
         let successor = Target::member(successor_id, voters.as_ref().and_then(|voters| voters.get(successor_id)));
         let announced = announce_seal(environment, generation, voters.as_ref(), self.inner.log.id());
@@ -516,9 +531,10 @@ impl RaftNode {
         match self.status().react_to(generation.number, term) {
             Reaction::Refuse => {}
             Reaction::BecomePassive => {
-                self.change_if_due(Change::LeaveGeneration { generation: generation.number, term }).await;
                 // A new controller has no log to keep, and would otherwise fetch one until the leader's next request.
-                if self.status().log_end_offset == 0 {
+                let is_new = self.status().log_end_offset == 0;
+                self.change_if_due(Change::LeaveGeneration { generation: generation.number, term }).await;
+                if is_new {
                     self.change_if_due(Change::Rejoin { generation, term }).await;
                 }
             }

@@ -104,7 +104,7 @@ fn new_elections(
 impl OpenraftVoter {
     /// Recovers the directory and joins the quorum. `is_after_take` says that the other voters are starting too, without a leader.
     pub(crate) async fn start(environment: &Environment, is_after_take: bool) -> Result<OpenraftVoter, StartError> {
-        let Environment { config, transport, clock, metrics, scrubs } = environment.clone();
+        let Environment { config, transport, clock, metrics, scrubs, .. } = environment.clone();
         let dir = config.dir();
         let in_dir = StartError::io(&dir);
         let initial_voters = initial_voters::read(&config.metadata_log_dir).map_err(&in_dir)?;

@@ -115,6 +115,8 @@ pub enum KafkaRequest {
 pub struct KafkaResponse {
     /// The leader according to the voter that responds.
     pub leader: LeaderAndEpoch,
+    /// That leader's host and port, if the response to a fetch has them.
+    pub leader_address: Option<(String, u16)>,
     /// The rest.
     pub body: KafkaBody,
 }

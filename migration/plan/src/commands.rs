@@ -5,8 +5,8 @@ mod line;
 use std::collections::BTreeMap;
 
 use kedge_config::host_and_port;
-use kedge_files::names::run::{FINALIZE_BACKUP_PREFIX, QUORUM_REPORT, UPGRADE_BACKUP_PREFIX};
-use kedge_metadata_state::BrokerId;
+use kedge_files::names::run::{FINALIZE_BACKUP_PREFIX, QUORUM_REPORT, RAISE_BACKUP_PREFIX, UPGRADE_BACKUP_PREFIX};
+use kedge_metadata_state::{BrokerId, MetadataVersion};
 use kedge_migration::canary;
 
 pub use self::line::{CommandLine, Value};
@@ -84,10 +84,13 @@ impl Commands {
             C::PreviewRollback => on_quorum("migrate rollback"),
             C::Rollback => on_quorum("migrate rollback").and(self.execute()).and(wait),
             C::PreviewFinalize => on_quorum("migrate finalize"),
-            C::BackUp => {
-                return on_quorum("metadata-quorum")
-                    .and(self.logins())
-                    .and(self.backup(&self.plan_dir, FINALIZE_BACKUP_PREFIX));
+            C::BackUp | C::BackUpBeforeRaise => {
+                let prefix = if operation == C::BackUp { FINALIZE_BACKUP_PREFIX } else { RAISE_BACKUP_PREFIX };
+                return on_quorum("metadata-quorum").and(self.logins()).and(self.backup(&self.plan_dir, prefix));
+            }
+            C::PreviewRaiseFeatures | C::RaiseFeatures => {
+                let upgrade = self.upgrade_features("", operation == C::PreviewRaiseFeatures);
+                return upgrade.option("release-version", &Value::text(MetadataVersion::LATEST.name()));
             }
             C::Finalize => on_quorum("migrate finalize").and(self.execute()).and(wait),
             C::Report => on_quorum("migrate report")

@@ -53,6 +53,9 @@ pub enum ClusterOperation {
     BackUp,
     Finalize,
     Report,
+    PreviewRaiseFeatures,
+    BackUpBeforeRaise,
+    RaiseFeatures,
     CheckApache4,
     Release(BrokerId),
     PreviewHandover,
@@ -139,6 +142,9 @@ pub fn of_step(step: &Step, direction: Direction, status: Option<ClusterStatus>)
         }
         (Direction::Forward, StepName::UpgradeFeatures, _) => {
             (hosts(&[H::PreviewFeatures, H::BackUp]), hosts(&[H::UpgradeFeatures]))
+        }
+        (Direction::Forward, StepName::RaiseFeatures, _) => {
+            (cluster(&[C::PreviewRaiseFeatures, C::BackUpBeforeRaise]), cluster(&[C::RaiseFeatures]))
         }
         (Direction::Forward, StepName::CheckBrokers, _) => (hosts(&[H::WriteMigrationFile, H::CheckOffline]), vec![]),
         (Direction::Forward, StepName::Export, _) => (hosts(&[H::WriteMigrationFile]), hosts(&[H::Export])),

@@ -193,6 +193,15 @@ impl Procedure {
         self.steps.extend(steps::clean_up(&self.node_ids()));
     }
 
+    /// Adds the step `raise-features` before the clean-up, if the plan ends on Kedge. A migration is complete without it, and it rules out
+    /// an undo, so a run has it only if the operator names it.
+    pub fn add_raise_features(&mut self) {
+        if self.target == Target::Kedge {
+            let index = self.position(StepName::CleanUp).unwrap_or(self.steps.len());
+            self.steps.insert(index, Step { name: StepName::RaiseFeatures, nodes: Vec::new(), restart: None });
+        }
+    }
+
     pub fn position(&self, name: StepName) -> Option<usize> {
         self.steps.iter().position(|step| step.name == name)
     }

@@ -133,6 +133,7 @@ fn phase(step: StepName, direction: Direction) -> &'static str {
         | S::OtherKafka4 => ("handover", "take-back"),
         S::UpgradeFeatures => ("upgrade", ""),
         S::CleanUp | S::RemoveLeftovers => ("clean-up", ""),
+        S::RaiseFeatures => unreachable!("only a run adds it"),
         S::CheckCluster
         | S::WriteFiles
         | S::Restart

@@ -106,6 +106,7 @@ pub enum StepName {
     #[serde(rename = "other-kafka-4")]
     OtherKafka4,
     UpgradeFeatures,
+    RaiseFeatures,
     CheckBrokers,
     StopBrokers,
     Export,
@@ -201,6 +202,7 @@ impl StepName {
             StepName::Handover => "Make Apache Kafka the leader",
             StepName::OtherVoters => "Replace the other voters",
             StepName::UpgradeFeatures => "Upgrade the features",
+            StepName::RaiseFeatures => "Raise the feature levels on Kedge",
             StepName::CheckBrokers => "Check every broker",
             StepName::StopBrokers => "Stop the brokers",
             StepName::Export => "Export the metadata",
@@ -262,7 +264,13 @@ impl StepName {
         use StepName as S;
         matches!(
             self,
-            S::RaiseProtocol | S::Finalize | S::UpgradeFeatures | S::StartKraft | S::CleanUp | S::RemoveLeftovers
+            S::RaiseProtocol
+                | S::Finalize
+                | S::UpgradeFeatures
+                | S::RaiseFeatures
+                | S::StartKraft
+                | S::CleanUp
+                | S::RemoveLeftovers
         )
     }
 }
@@ -289,6 +297,9 @@ impl Step {
             S::Finalize if stays_on_3 => "Afterwards, you cannot return to ZooKeeper.",
             S::Finalize => "Afterwards, you cannot return to an Apache Kafka version older than 3.7.",
             S::UpgradeFeatures => "Afterwards, you cannot return to Kedge or to Apache Kafka 3.",
+            S::RaiseFeatures => {
+                "Afterwards, you cannot undo the migration, or run Kedge 0.2.0 or Apache Kafka before 4.4."
+            }
             S::StartKraft => "Afterwards, only a backup leads back to ZooKeeper.",
             S::CleanUp => "Every node restarts once more. Afterwards, --back changes nothing.",
             _ => return None,

@@ -6,7 +6,7 @@ use std::{fmt::Debug, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use kedge_metadata_state::BrokerId;
+use kedge_metadata_state::{BrokerId, voters::VoterEndpoint};
 use kedge_metadata_store::{
     FetchState, FetchVerdict, LeaderAndEpoch, MetadataFetch, OffsetAndEpoch, QuorumDescription, ReplicaProgress,
     handover::{VoterRequest, VoterResponse},
@@ -79,6 +79,8 @@ pub trait Quorum: Send + Sync + Debug {
     }
     /// Remembers the directory ID that a node has named in a fetch, for [`Quorum::describe`].
     fn note_directory(&self, _replica_id: BrokerId, _directory_id: Uuid) {}
+    /// Remembers the endpoint with which a leader has announced itself.
+    fn note_leader(&self, _leader_id: BrokerId, _endpoint: VoterEndpoint) {}
     /// The finalized `kraft.version`.
     fn kraft_version(&self) -> i16 {
         0

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use kedge_metadata_state::voters::VoterEndpoint;
 use kedge_metadata_store::{
     LeaderAndEpoch, OffsetAndEpoch,
     handover::{Candidacy, VoterRequest, VoterResponse},
@@ -116,6 +117,12 @@ pub(crate) async fn begin_quorum_epoch(
         Ok(response) => response,
         Err(error) => return BeginQuorumEpochResponse { error_code: error.0, ..Default::default() }.into(),
     };
+    let named = request.topics.first().and_then(|topic| topic.partitions.first());
+    let endpoint = request.leader_endpoints.iter().find(|it| it.name.eq_ignore_ascii_case(&context.listener_name));
+    if let Some((named, endpoint)) = named.zip(endpoint).filter(|_| response.error != ErrorCode::FENCED_LEADER_EPOCH) {
+        let (listener_name, host) = (endpoint.name.clone(), endpoint.host.clone());
+        quorum.note_leader(named.leader_id, VoterEndpoint { listener_name, host, port: endpoint.port });
+    }
     let partition = begin_quorum_epoch_response::PartitionData {
         partition_index: 0,
         error_code: response.error.0,

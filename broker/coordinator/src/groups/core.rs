@@ -341,8 +341,7 @@ impl Core {
     /// OffsetCommit and TxnOffsetCommit. The answer comes as an effect once the offsets are in the log.
     pub fn commit(&mut self, now_ms: i64, request: CommitRequest, waiter: WaiterId) {
         let group_id = request.group_id.clone();
-        let needs_group = request.transaction.is_none() || request.reports_missing_group;
-        if !self.groups.contains_key(&group_id) && request.generation_id >= 0 && needs_group {
+        if !self.groups.contains_key(&group_id) && request.generation_id >= 0 {
             let code = if request.reports_missing_group {
                 ErrorCode::GROUP_ID_NOT_FOUND
             } else {

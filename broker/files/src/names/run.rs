@@ -18,6 +18,7 @@ names! { IN_PLAN:
     ROLLING_REPORT_PREFIX = "rolling-" in "{}N-OPERATION.html`, `{}N-OPERATION.json", "The same for a [rolling operation](rolling.md).";
     QUORUM_REPORT = "report" in "{}.html`, `{}.json", "The [quorum's report](monitoring.md#the-report), up to the finalization.";
     FINALIZE_BACKUP_PREFIX = "before-finalize-" in "{}TIME.backup", "A backup of the metadata. It contains credentials.";
+    RAISE_BACKUP_PREFIX = "before-raise-features-" in "{}TIME.backup", "The same, from the step `raise-features`.";
     FACTS_FILE = "facts.json" in "{}", "In the runbook of the route `apache`: the output of `kedge migrate apache facts`.";
     LEFTOVERS_FILE = "leftovers.txt" in "{}", "The files that you can remove [after the clean-up](run.md#the-clean-up).";
 }

@@ -1,11 +1,11 @@
 //! The Raft node as the controller's request handlers see it.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use kedge_controller_shell::api::quorum::Quorum;
-use kedge_metadata_state::{BrokerId, metadata_version::DYNAMIC_KRAFT_VERSION};
+use kedge_metadata_state::{BrokerId, metadata_version::DYNAMIC_KRAFT_VERSION, voters::VoterEndpoint};
 use kedge_metadata_store::{
     FetchState, FetchVerdict, MetadataFetch, OffsetAndEpoch, QuorumDescription,
     handover::{VoterRequest, VoterResponse},
@@ -13,8 +13,7 @@ use kedge_metadata_store::{
 };
 use kedge_net::blocking::may_block;
 use kedge_protocol::{ErrorCode, Uuid};
-use kedge_raft::{MetadataLog, RaftNode, limits::OBSERVERS_MAX};
-use parking_lot::Mutex;
+use kedge_raft::{MetadataLog, RaftNode};
 use tracing::warn;
 
 use super::{former_log::FormerLogBrokers, voters::Voters};
@@ -26,8 +25,6 @@ pub(crate) struct RaftQuorum {
     voters: Voters,
     own: (BrokerId, Uuid),
     former_log_brokers: FormerLogBrokers,
-    /// The directory IDs that the nodes have named in their fetches.
-    directories: Mutex<BTreeMap<BrokerId, Uuid>>,
 }
 
 impl RaftQuorum {
@@ -39,7 +36,6 @@ impl RaftQuorum {
             voters: voters.clone(),
             own: (raft.node_id(), directory_id),
             former_log_brokers: FormerLogBrokers::default(),
-            directories: Mutex::default(),
         }
     }
 }
@@ -87,20 +83,18 @@ impl Quorum for RaftQuorum {
 
     fn describe(&self) -> QuorumDescription {
         let mut described = self.log.describe_quorum();
-        let directories = self.directories.lock();
-        for replica in
-            described.voters.iter_mut().chain(&mut described.observers).filter(|it| it.directory_id == Uuid::ZERO)
-        {
-            replica.directory_id = directories.get(&replica.replica_id).copied().unwrap_or(Uuid::ZERO);
-        }
+        // As in Kafka, the voters of a static quorum have no directory IDs.
         let (own_id, own_directory) = self.own;
-        let own = described.voters.iter_mut().chain(&mut described.observers).filter(|it| it.replica_id == own_id);
-        own.for_each(|replica| replica.directory_id = own_directory);
+        for observer in described.observers.iter_mut().filter(|it| it.directory_id == Uuid::ZERO) {
+            let fetched = self.raft.introductions().directory(observer.replica_id);
+            observer.directory_id = if observer.replica_id == own_id { own_directory } else { fetched };
+        }
         described
     }
 
     fn endpoint(&self, node_id: BrokerId) -> Option<(String, String, u16)> {
-        let endpoint = self.voters.endpoints().remove(&node_id)?;
+        let introduced = || self.raft.introductions().leader(node_id).map(|leader| leader.endpoint);
+        let endpoint = self.voters.endpoints().remove(&node_id).or_else(introduced)?;
         Some((endpoint.listener_name, endpoint.host, endpoint.port))
     }
 
@@ -125,12 +119,11 @@ impl Quorum for RaftQuorum {
     }
 
     fn note_directory(&self, replica_id: BrokerId, directory_id: Uuid) {
-        let mut directories = self.directories.lock();
-        // Every node that still fetches enters its own again.
-        if directories.len() > OBSERVERS_MAX {
-            directories.clear();
-        }
-        directories.insert(replica_id, directory_id);
+        self.raft.introductions().note_directory(replica_id, directory_id);
+    }
+
+    fn note_leader(&self, leader_id: BrokerId, endpoint: VoterEndpoint) {
+        self.raft.introductions().note_leader(leader_id, endpoint);
     }
 
     fn kraft_version(&self) -> i16 {

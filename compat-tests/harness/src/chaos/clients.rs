@@ -98,7 +98,7 @@ impl Clients {
             &(nodes.scenario.route != Route::ApacheBrokers).to_string(),
             // Apache Kafka's KRaft controller still removes a replica if a reassignment that removes none replaces an unfinished one.
             // With three brokers, only a reassignment to all three can be of that kind.
-            if nodes.scenario.later_step == LaterStep::Handover { "2" } else { "3" },
+            if matches!(nodes.scenario.later_step, LaterStep::Handover | LaterStep::DynamicVoters) { "2" } else { "3" },
         ];
         let program = JavaProgram::compile(site, &client_source("Chaos.java")).unwrap();
         let command = host.command(program.command(ClassPath::Kafka3_9_2, arguments).unwrap());

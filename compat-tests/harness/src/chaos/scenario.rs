@@ -71,7 +71,7 @@ pub enum LaterStep {
     Undo,
     /// The handover of the quorum to Apache Kafka 4.4, and back
     Handover,
-    /// The upgrade to a dynamic quorum, in which a new controller replaces a voter
+    /// The upgrade to a dynamic quorum, its handover and take, and a new controller that replaces a voter
     DynamicVoters,
     /// A rolling upgrade from the last release
     Upgrade,

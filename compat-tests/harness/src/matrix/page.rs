@@ -173,6 +173,7 @@ pub fn to_markdown(matrix: &Matrix) -> String {
     parts.extend(routes.map(|route| (route, notes.list(matrix, route, with_peer, client))));
     parts.extend([
         ("successors", notes.list(matrix, "handover", with_peer, client)),
+        ("taken", notes.list(matrix, "take", with_peer, client)),
         ("servers", notes.list(matrix, "zookeeper", |_| "ZooKeeper".to_owned(), server)),
         ("clients", notes.list(matrix, "clients", library, client_version)),
         ("samples", notes.list(matrix, "sample", with_both, client)),

@@ -22,7 +22,10 @@ use super::{
 use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
-    cluster::{Cluster, Mode, Shape, wait_for_controller, wait_until_brokers_know_each_other},
+    cluster::{
+        Cluster, Mode, Shape, broker_properties, wait_for_controller, wait_until_brokers_know_each_other, with_all,
+    },
+    dynamic_quorum,
     handover::Handover,
     migration::{MigrationCluster, without_migration_settings},
     node::Node,
@@ -107,7 +110,8 @@ pub fn walk(tour: &Tour, apache: &BTreeMap<String, Reference>) -> Vec<Cell> {
             .extend(tour.phases().iter().map(|it| tour.cell(client, Some(*it), Outcome::NotApplicable(what.clone()))));
     }
     if tour.phases() == Phase::HANDOVER {
-        walk.or_fail(&Phase::HANDOVER, Walk::through_the_handover);
+        let way = if tour.name == axes::TAKE_TOUR { Walk::through_the_take } else { Walk::through_the_handover };
+        walk.or_fail(&Phase::HANDOVER, way);
         return walk.cells;
     }
     if tour.route != axes::Route::Kedge {
@@ -264,6 +268,27 @@ impl Walk<'_> {
         self.visit(guests, Phase::ApacheController);
         handover.change_leader("take");
         self.visit(guests, Phase::TakenBack);
+    }
+
+    fn through_the_take(&mut self, site: &TestSite) {
+        let mut configs = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
+        let settings = broker_properties(2).merged(&properties());
+        configs.extend([1, 2].map(|id| with_all(KafkaConfig::kraft_broker(site, id, "").unwrap(), &settings)));
+        let nodes = dynamic_quorum::create_on_apache_kafka(site, configs);
+        let mut handover = Handover::of_nodes(site, nodes, TEST_CLUSTER_ID, self.peer().unwrap());
+        let guests = &mut self.arrive(site, &handover.bootstrap());
+        let voters = handover.followers_first("apache-kafka");
+        for id in [2, voters[0], voters[1]] {
+            handover.replace_with_kedge(id);
+            handover.wait_until_led_by("apache-kafka");
+        }
+        all_in_sync(&handover.bootstrap());
+        self.visit(guests, Phase::ApacheController);
+        handover.change_leader("take");
+        self.visit(guests, Phase::TakenBack);
+        handover.replace_with_kedge(voters[2]);
+        handover.wait_until_led_by("kedge");
+        self.visit(guests, Phase::ApacheBroker);
     }
 
     /// Only the newest Apache Kafka supports the levels that Kedge gives a new cluster.

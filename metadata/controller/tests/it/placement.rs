@@ -66,6 +66,10 @@ fn brokers_that_shut_down_get_nothing() {
     let mut random = Random::new(1);
     assert_eq!(place(&image, 2, 1, &mut random), Ok(vec![vec![1], vec![1]]));
     assert!(place(&image, 1, 2, &mut random).is_err());
+
+    // Once it has stopped, it counts like any fenced broker.
+    std::sync::Arc::make_mut(image.cluster.brokers.get_mut(&2).expect("registered")).fenced = true;
+    assert_eq!(place(&image, 1, 2, &mut random), Ok(vec![vec![1, 2]]));
 }
 
 #[test]

@@ -4,6 +4,8 @@
 //! finds no Kedge leader, but Apache Kafka at one of its bootstrap servers, therefore becomes passive. That is safe at any moment. If a Kedge
 //! leader adds it later, it rejoins.
 
+use std::sync::Arc;
+
 use tokio::{
     sync::{mpsc, watch},
     time::sleep,
@@ -26,13 +28,15 @@ pub(crate) async fn follow_apache_kafka(
     commands: mpsc::WeakSender<Command>,
 ) {
     let config = &environment.config;
-    let is_alone = || {
-        let voter = modes.borrow().openraft();
-        voter.is_some_and(|it| {
-            it.is_dynamic() && !it.leadership.members().is_voter(config) && !it.elections.hears_leader()
-        })
+    // The voter that runs, if it has no place in a quorum. A voter that has just rejoined looks like that until the leader's next request.
+    let alone = || {
+        let voter = modes.borrow().openraft()?;
+        let is_voter = voter.leadership.members().is_voter(config);
+        (voter.is_dynamic() && !is_voter && !voter.elections.hears_leader()).then(|| Arc::downgrade(&voter))
     };
     while !config.bootstrap_servers.is_empty() && modes.has_changed().is_ok() {
+        let before = alone();
+        let is_alone = || alone().zip(before.as_ref()).is_some_and(|(now, before)| now.ptr_eq(before));
         sleep(config.timeouts.silence).await;
         for server in config.bootstrap_targets() {
             if !is_alone() {

@@ -133,15 +133,17 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
 
 /// Whether Apache Kafka has used the directory in a quorum that this node cannot continue alone, and its files are the node's whole state.
 ///
-/// That is not known if there is a Raft log too, unless Kedge was the only voter of a dynamic quorum. Apache Kafka could then start only
-/// after a clean shutdown, and has added the other voters since.
+/// That is not known if there is a Raft log too, unless Kedge was the only voter. Apache Kafka could then start only after a clean
+/// shutdown, and has added the other voters since, for which the quorum has to be dynamic.
 fn is_voter_among_others(config: &RaftNodeConfig, found: &ForeignLog) -> Result<bool, StartError> {
     let is_unguarded = QuorumState::read(&config.dir()).is_ok_and(|state| state.access == Access::Any);
-    if !is_unguarded || (config.raft_log_dir().exists() && !found.was_only_dynamic_voter(config)) {
+    let has_raft_log = config.raft_log_dir().exists();
+    if !is_unguarded || (has_raft_log && !found.was_only_member(config)) {
         return Ok(false);
     }
     let log = PassiveLog::read(config, None, &[]).map_err(|error| found.refusal(error))?;
-    Ok(!config.is_voter(log.voters()) || !config.other_voters(log.voters()).is_empty())
+    let has_others = !config.is_voter(log.voters()) || !config.other_voters(log.voters()).is_empty();
+    Ok(has_others && (!has_raft_log || log.voters().is_some()))
 }
 
 /// Checks that a passive voter can use the directory, without changing it. Returns the metadata at the end of the log.

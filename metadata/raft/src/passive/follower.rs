@@ -3,6 +3,7 @@
 use std::{io, sync::Arc};
 
 use bytes::{Bytes, BytesMut};
+use kedge_metadata_state::voters::VoterEndpoint;
 use kedge_metadata_store::{MetadataFetch, OffsetAndEpoch};
 use tokio::time::Instant;
 
@@ -31,7 +32,7 @@ impl PassiveVoter {
         let mut is_leader_lost = false;
         loop {
             let election = self.election();
-            let leader = election.leader_id.filter(|_| !is_leader_lost).and_then(|id| self.other_voters().remove(&id));
+            let leader = election.leader_id.filter(|_| !is_leader_lost).and_then(|id| self.leader_to_ask(id));
             let Some(target) = leader.or_else(|| self.controller_to_ask(turn)) else { return };
             let fetch = async {
                 let is_leader = self.fetch_from(&target, election.epoch).await;
@@ -51,12 +52,24 @@ impl PassiveVoter {
         }
     }
 
-    /// Each voter has its turn. In a dynamic quorum, so has each bootstrap server, because the log may not list the leader yet.
+    fn is_dynamic(&self) -> bool {
+        self.environment.config.voter_ids.is_empty() || self.dynamic_voters().is_some()
+    }
+
+    /// As in Kafka, the address with which the leader was named goes before the one in the log, which may be missing or outdated.
+    fn leader_to_ask(&self, id: i32) -> Option<Target> {
+        let is_introduced = self.is_dynamic() && id != self.environment.config.node_id;
+        let introduced = self.environment.introductions.leader(id).filter(|_| is_introduced);
+        introduced.as_ref().map(Target::from).or_else(|| self.other_voters().remove(&id))
+    }
+
+    /// Each voter has its turn. In a dynamic quorum, so have the bootstrap servers, and a leader that the log does not have at its address.
     fn controller_to_ask(&self, turn: usize) -> Option<Target> {
-        let config = &self.environment.config;
-        let is_dynamic = config.voter_ids.is_empty() || self.dynamic_voters().is_some();
-        let servers = config.bootstrap_targets().filter(|_| is_dynamic);
-        let targets: Vec<Target> = self.other_voters().into_values().chain(servers).collect();
+        let servers = self.environment.config.bootstrap_targets().filter(|_| self.is_dynamic());
+        let mut targets: Vec<Target> = self.other_voters().into_values().chain(servers).collect();
+        let leader = self.election().leader_id.and_then(|id| self.leader_to_ask(id));
+        let unlisted = leader.filter(|leader| targets.iter().all(|target| target.peer != leader.peer));
+        targets.extend(unlisted);
         targets.get(turn.checked_rem(targets.len())?).cloned()
     }
 
@@ -84,6 +97,12 @@ impl PassiveVoter {
             max_wait_ms: self.environment.config.timeouts.heartbeat.as_millis() as i32,
         };
         let Some(response) = self.call(target, KafkaRequest::Fetch(request)).await else { return false };
+        let named_id = response.leader.leader_id.filter(|_| response.leader.leader_epoch >= epoch);
+        if let (Some(id), Some((host, port)), Some(own)) =
+            (named_id, response.leader_address.clone(), self.environment.config.endpoint.clone())
+        {
+            self.environment.introductions.note_leader(id, VoterEndpoint { host, port, ..own });
+        }
         match self.update(|state| self.on_fetch(state, target, epoch, response)) {
             Some(Next::Fetch) => true,
             Some(Next::FetchSnapshot(snapshot_id)) => self.fetch_snapshot(target, epoch, snapshot_id).await.is_some(),

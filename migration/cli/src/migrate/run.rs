@@ -135,6 +135,9 @@ impl RunArgs {
     fn procedure(&self) -> Result<Procedure, ToolError> {
         let mut procedure = read_plan(&self.plan)?;
         driver::complete_procedure(&self.plan, &mut procedure)?;
+        if self.steps.approve.iter().chain(&self.steps.until).any(|step| *step == StepName::RaiseFeatures) {
+            procedure.add_raise_features();
+        }
         match self.options.cluster_id().filter(|meant| *meant != procedure.cluster_id) {
             Some(meant) => Err(ToolError(format!("this plan is for cluster {}, not {meant}", procedure.cluster_id))),
             None => Ok(procedure),
@@ -266,6 +269,10 @@ fn run(
     let mut driver = match Driver::open(settings, procedure, screen)? {
         Opened::Unfinished(driver) => driver,
         Opened::Finished(_) if is_back => return Ok((Exit::Blocked, end_of_rollback(procedure, StepName::CleanUp))),
+        Opened::Finished(message) if procedure.position(StepName::RaiseFeatures).is_some() => {
+            let hint = "The plan has ended, so it raises no feature levels any more. For that, see docs/features.md.";
+            return Ok((Exit::Success, format!("{NOTHING_CHANGED} {message}\n{hint}")));
+        }
         Opened::Finished(message) => return Ok((Exit::Success, format!("{NOTHING_CHANGED} {message}"))),
     };
     if args.confirmation.execute

@@ -22,6 +22,7 @@ fn marks_and_text(operation: ClusterOperation) -> (&'static str, Option<&'static
     use ClusterOperation as C;
     let (marks, text) = match operation {
         C::Prepare | C::Dismiss | C::Rollback | C::HandOver | C::Take | C::Release(_) => return ("", None),
+        C::PreviewRaiseFeatures | C::BackUpBeforeRaise | C::RaiseFeatures => unreachable!("only a run adds their step"),
         C::ApachePreflight => ("again exit=0,2", "Check the cluster. If a node has just started, repeat the command."),
         C::Rehearse => return ("exit=0,2", None),
         // A run goes on if it fails.

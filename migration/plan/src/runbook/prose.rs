@@ -101,6 +101,7 @@ impl Runbook<'_> {
             S::StartKraft => {
                 "**There is no [way back](#go-back-to-zookeeper) once a node has started.** Do not format any directory."
             }
+            S::RaiseFeatures => unreachable!("only a run adds it"),
             S::CheckCluster
             | S::WriteFiles
             | S::Restart

@@ -8,7 +8,7 @@ use kedge_plan::{
     procedure::Procedure,
     routes::Route,
     state::{Direction, Fact},
-    steps::{Phase, Setup, StepName},
+    steps::{Phase, Setup, StepName, Target},
     world::{Failure, World as _},
 };
 
@@ -334,6 +334,26 @@ fn a_clean_up_that_is_killed_anywhere_restarts_each_node_once() {
             }
         }
     }
+}
+
+#[test]
+fn the_features_are_raised_only_on_kedge_and_with_approval() {
+    let mut on_apache_kafka = with_clean_up(Route::Kedge);
+    on_apache_kafka.add_raise_features();
+    assert_eq!(on_apache_kafka.position(StepName::RaiseFeatures), None);
+
+    let mut plan = procedure(Route::Kedge, 4);
+    plan.target = Target::Kedge;
+    plan.steps.truncate(plan.position(StepName::Finalize).unwrap() + 1);
+    plan.add_clean_up();
+    plan.add_raise_features();
+    let mut world = Simulation::new(&plan, 11);
+    world.unapproved = Some(StepName::RaiseFeatures);
+    assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::NeedsApproval(StepName::RaiseFeatures)));
+    assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::Finalize)));
+    world.unapproved = Some(StepName::CleanUp);
+    assert_eq!(run(&plan, FORWARD, &mut world), Ok(Outcome::NeedsApproval(StepName::CleanUp)));
+    assert_eq!(run(&plan, BACK, &mut world), Ok(Outcome::Irreversible(StepName::RaiseFeatures)));
 }
 
 #[test]

@@ -8,8 +8,8 @@ use kedge_metadata_state::{BrokerId, image::APACHE_RELEASE};
 use kedge_migration::canary;
 use kedge_plan::{
     commands::CommandLine,
-    state::is_finished,
-    steps::{Setup, StepName},
+    state::{Progress, is_finished, recorded_progress},
+    steps::{Setup, StepName, Target},
     world::{Failure, World as _},
 };
 use kedge_report::view::quoted;
@@ -22,6 +22,8 @@ use crate::{
 };
 
 const COMPLETE: &str = "The migration is complete, and the cluster no longer uses ZooKeeper.";
+const RAISE_FEATURES: &str = "\nThe migration has not raised the feature levels. To give up the undo for the features of Apache Kafka 4.4, add: \
+    --approve raise-features";
 
 /// The message of a plan whose last step is complete.
 ///
@@ -140,7 +142,8 @@ impl Driver<'_> {
 
     /// Says what is left to do, once no step is left but those of the clean-up.
     pub fn finish(&mut self) -> Result<String, Failure> {
-        if is_finished(&self.journal()?) {
+        let journal = self.journal()?;
+        if is_finished(&journal) {
             return Ok(finished(&self.settings.plan_dir));
         }
         self.delete_bundles()?;
@@ -151,7 +154,9 @@ impl Driver<'_> {
                 .to_owned(),
             None => format!("You can delete the topic {}.", canary::TOPIC),
         };
-        Ok(format!("{COMPLETE}\n{}{}\n{next}", self.advice_on_zookeeper(&leftovers), self.start_commands()?))
+        let is_raised = recorded_progress(&journal, StepName::RaiseFeatures) == Progress::Complete;
+        let features = if self.procedure.target == Target::Kedge && !is_raised { RAISE_FEATURES } else { "" };
+        Ok(format!("{COMPLETE}\n{}{}{features}\n{next}", self.advice_on_zookeeper(&leftovers), self.start_commands()?))
     }
 
     /// Cleans up after the first step has been taken back.

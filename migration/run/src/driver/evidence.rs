@@ -31,8 +31,11 @@ impl Driver<'_> {
             StepName::KraftBrokers | StepName::Finalize if self.procedure.has_apache_controllers() => {
                 parts.push(self.compare_with_log(step == StepName::Finalize).map(|output| output.text() + "\n"));
             }
-            StepName::KraftBrokers | StepName::Finalize => parts.extend([self.time_in_state(), self.comparison()]),
+            StepName::KraftBrokers | StepName::Finalize => {
+                parts.extend([self.time_in_state(), self.preview_of(ClusterOperation::Verify)])
+            }
             StepName::UpgradeFeatures => parts.push(self.coming_features()),
+            StepName::RaiseFeatures => parts.push(self.preview_of(ClusterOperation::PreviewRaiseFeatures)),
             StepName::CleanUp => parts.push(self.coming_clean_up()),
             _ => {}
         }
@@ -69,8 +72,9 @@ impl Driver<'_> {
         Ok(wrapped("state    ", &format!("{} for {}", status.state, span(self.now_ms() - status.since_ms))))
     }
 
-    fn comparison(&mut self) -> Result<String, Failure> {
-        let words = commands::current(self.settings, self.procedure).of_cluster(ClusterOperation::Verify).arguments();
+    /// The output of a command that changes nothing.
+    fn preview_of(&mut self, operation: ClusterOperation) -> Result<String, Failure> {
+        let words = commands::current(self.settings, self.procedure).of_cluster(operation).arguments();
         Ok(self.kedge(&words)?.text() + "\n")
     }
 

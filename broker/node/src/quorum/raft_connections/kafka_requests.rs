@@ -45,7 +45,8 @@ fn only<P>(error_code: i16, mut partitions: impl Iterator<Item = P>) -> Result<P
 }
 
 fn response(leader_id: BrokerId, leader_epoch: i32, body: KafkaBody) -> KafkaResponse {
-    KafkaResponse { leader: LeaderAndEpoch { leader_id: (leader_id >= 0).then_some(leader_id), leader_epoch }, body }
+    let leader = LeaderAndEpoch { leader_id: (leader_id >= 0).then_some(leader_id), leader_epoch };
+    KafkaResponse { leader, leader_address: None, body }
 }
 
 fn bytes_of(records: Option<Records>) -> Bytes {
@@ -68,7 +69,10 @@ fn fetched(fetched: FetchResponse) -> Result<KafkaResponse, ClientError> {
     } else {
         KafkaBody::Records { records: bytes_of(partition.records), high_watermark: partition.high_watermark }
     };
-    Ok(response(partition.current_leader.leader_id, partition.current_leader.leader_epoch, body))
+    let leader = partition.current_leader;
+    let endpoint = fetched.node_endpoints.into_iter().find(|endpoint| endpoint.node_id == leader.leader_id);
+    let leader_address = endpoint.and_then(|endpoint| Some((endpoint.host, u16::try_from(endpoint.port).ok()?)));
+    Ok(KafkaResponse { leader_address, ..response(leader.leader_id, leader.leader_epoch, body) })
 }
 
 fn fetched_snapshot(fetched: FetchSnapshotResponse) -> Result<KafkaResponse, ClientError> {

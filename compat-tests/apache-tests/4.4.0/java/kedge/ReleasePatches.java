@@ -27,6 +27,10 @@ final class ReleasePatches {
         // The tests ask for the unreleased version 6 of InitProducerId.
         patcher.prepend("org.apache.kafka.common.message.ApiMessageType", "highestSupportedVersion", "$1 = false;");
 
+        // It deletes a log directory, which fails if one of the frequent checkpoints of the harness is written meanwhile.
+        String afterCheckpoint = "$2.replicaManager().checkpointHighWatermarks();";
+        patcher.prepend("kafka.server.LogDirFailureTest", "causeLogDirFailure", afterCheckpoint);
+
         // The test kit binds its ports in advance, and passes the sockets to the servers. A process needs the port free.
         String sockets = "org.apache.kafka.common.test.PreboundSocketFactoryManager";
         String reserve = "return kedge.Hooks.reservePort(getOrCreateSocketFactory($1), $2);";

@@ -110,6 +110,7 @@ fn command_of(operation: Operation) -> Option<(Command, State)> {
             // These change nothing in the cluster, and a run has its own checks after each task.
             C::Rehearse | C::Preflight | C::Verify | C::CheckApache4 | C::BackUp | C::Report => None,
             C::PreviewRollback | C::PreviewFinalize | C::PreviewHandover | C::PreviewTake => None,
+            C::PreviewRaiseFeatures | C::BackUpBeforeRaise | C::RaiseFeatures => panic!("no task raises the features"),
             C::ApachePreflight => panic!("no task has Apache Kafka's controllers migrate"),
             // The guard rails would put the migration on hold under the faults.
             C::MonitorOn | C::MonitorOff => None,

@@ -175,6 +175,7 @@ impl Builder {
 
     fn replace_voter(&mut self) {
         self.command(Command::UpgradeQuorum, self.state);
+        self.hand_over();
         self.targets.n_controllers += 1;
         self.add(Activity::StartNewController);
         self.command(Command::AddController, self.state);
@@ -323,13 +324,14 @@ impl Builder {
         if self.mistake() != Some(Mistake::OutOfOrder) {
             return;
         }
-        let is_dynamic = self.tasks.iter().any(|task| task.activity == Activity::StartNewController);
+        let is_dynamic = self.tasks.iter().any(|task| task.activity.command() == Some(UpgradeQuorum));
         let mut commands = match self.state {
             State::ZooKeeper => vec![Export, Adopt],
             State::Prepared => vec![Finalize, Undo, Release, Export],
             State::Dual => vec![Release, HandOver, UpgradeQuorum, Export],
-            State::Final | State::Converted if is_dynamic => vec![Release, Undo],
+            State::Final | State::Converted if is_dynamic => vec![HandOver, Undo],
             State::Final | State::Converted => vec![Start, Rollback, HandOver, RemoveController],
+            State::ApacheFollows if is_dynamic => vec![Undo],
             State::ApacheFollows => vec![UpgradeQuorum, Undo],
             State::Stopped | State::KRaft | State::Released | State::ApacheLeads | State::ApacheAlone => return,
         };

@@ -2,14 +2,14 @@
 
 use kedge_harness::{
     Kedge,
-    cluster::{broker_properties, node_id, with_all},
-    dynamic_quorum::{Described, address, kraft_version, with_bootstrap_servers},
+    cluster::{broker_properties, with_all},
+    dynamic_quorum::{self, Described, kraft_version},
     load::client_source,
     node::Node,
     secured::Credentials,
     tools::run_tool,
 };
-use kedge_real_parts::{JavaProgram, JavaTool, KafkaConfig, ManagedProcess, TEST_CLUSTER_ID};
+use kedge_real_parts::{JavaProgram, KafkaConfig, ManagedProcess, TEST_CLUSTER_ID};
 use serde_json::json;
 
 use super::{
@@ -17,36 +17,11 @@ use super::{
     *,
 };
 
-fn is_controller(config: &KafkaConfig) -> bool {
-    config.properties().get("process.roles") == Some("controller")
-}
-
-/// The nodes without `controller.quorum.voters`, and the value of `--initial-controllers`.
-fn made_dynamic(configs: Vec<KafkaConfig>) -> (Vec<KafkaConfig>, String) {
-    let controllers = || configs.iter().filter(|config| is_controller(config));
-    let addresses = Vec::from_iter(controllers().map(address)).join(",");
-    let voter = |config| format!("{id}@{}:directoryOfVoter{id}xA", address(config), id = node_id(config));
-    let voters = Vec::from_iter(controllers().map(voter)).join(",");
-    (configs.into_iter().map(|config| with_bootstrap_servers(config, &addresses)).collect(), voters)
-}
-
 #[test]
 fn a_secured_cluster_of_apache_kafka_becomes_kedge_and_apache_kafka_again() {
     let site = TestSite::new("apache_4_dynamic").unwrap();
     let credentials = Credentials::new(&site);
-    let (configs, voters) = made_dynamic(secured_configs(&site, &credentials));
-    let start = |config: KafkaConfig| {
-        let config = config.with_version(NEWEST);
-        let quorum = if is_controller(&config) { format!("-I {voters}") } else { "-N".to_owned() };
-        let line = format!(
-            "format -t {TEST_CLUSTER_ID} -c {} {quorum} --feature share.version=0 --feature streams.version=0",
-            config.write().unwrap().display()
-        );
-        JavaTool::storage(&site).of_version(NEWEST).args(line.split(' ')).run().unwrap().success().unwrap();
-        Node::Apache(config.start_without_waiting().unwrap())
-    };
-    let mut nodes: Vec<Node> = configs.into_iter().map(start).collect();
-    nodes.iter_mut().for_each(Node::wait_until_started);
+    let nodes = dynamic_quorum::create_on_apache_kafka(&site, secured_configs(&site, &credentials));
 
     with_security(&site, &credentials, nodes, |journey, assert_acls_hold| {
         let (bootstrap, stop_file) = (journey.handover.bootstrap(), site.directory().join("stop"));
@@ -82,14 +57,10 @@ fn created_by_kedge() -> Journey {
     let mut configs = KafkaConfig::kraft_controllers(&site, &[3000, 3001, 3002]).unwrap();
     let properties = broker_properties(2).merged(&default_sessions());
     configs.extend([1, 2].map(|id| with_all(KafkaConfig::kraft_broker(&site, id, "").unwrap(), &properties)));
-    let (configs, voters) = made_dynamic(configs);
-    let spawn = |config: KafkaConfig| {
-        let flags = if is_controller(&config) { vec!["-I", &voters] } else { vec!["-N"] };
-        Kedge::format(&site, &config, TEST_CLUSTER_ID, &flags);
+    let nodes = dynamic_quorum::create(configs, |config, flags| {
+        Kedge::format(&site, &config, TEST_CLUSTER_ID, flags);
         Node::Kedge(Kedge::spawn_formatted(&site, config))
-    };
-    let mut nodes: Vec<Node> = configs.into_iter().map(spawn).collect();
-    nodes.iter_mut().for_each(Node::wait_until_started);
+    });
     let journey = of_nodes(&site, nodes, &json!({}));
     journey.handover.write_files();
     journey

@@ -74,6 +74,17 @@ fn assert_a_corrected_script_is_kept(cluster: &Hooked) {
     assert!(cluster.command_line(2).contains("own.properties"));
 }
 
+fn assert_features_are_raised_on_request(cluster: &Hooked) {
+    let is_raised = || {
+        let words = ["features", "--bootstrap-server", &cluster.bootstrap, "describe"];
+        KedgeProcess::run(&cluster.site, words, SOON).unwrap().stdout.contains("FinalizedVersionLevel: 4.4-IV2")
+    };
+    cluster.run("--until raise-features", 5, "you cannot undo the migration");
+    assert!(!is_raised());
+    cluster.run("--approve raise-features", 0, "The migration is complete");
+    assert!(is_raised());
+}
+
 #[test]
 fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     let (cluster, zookeeper) = apache_cluster::start(ClassPath::Kafka2_0_0, 2, &[1], "--to kedge");
@@ -94,6 +105,7 @@ fn kafka_2_0_ends_on_kedge_after_one_broker_has_gone_back() {
     assert_eq!(status.wait_until_healthy()["migration"]["state"], "final");
     cluster.run("--back", 3, "ends at the step finalize");
     assert_eq!(cluster.starts(1) + cluster.starts(2), 4);
+    assert_features_are_raised_on_request(&cluster);
     assert_a_corrected_script_is_kept(&cluster);
     cluster.run("--approve clean-up --accept-downtime", 0, "server 1.properties");
     assert_eq!(cluster.starts(1) + cluster.starts(2), 6);

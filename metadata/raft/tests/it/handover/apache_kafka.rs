@@ -556,7 +556,7 @@ impl KafkaVoter for ApacheKafka {
                     KafkaBody::Code(ErrorCode::NONE)
                 }
             };
-            KafkaResponse { leader: state.leader(), body }
+            kedge_raft::in_process::response_of(state.leader(), body)
         })
     }
 }

@@ -102,6 +102,46 @@ async fn a_new_controller_joins_under_either_program() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_passive_voter_follows_a_leader_that_was_added_in_its_absence() {
+    let (mut mixed, ids) = Mixed::start_dynamic_without_servers(4).await.release_follower().await;
+    let [apache, _, absent, added] = ids[..] else { unreachable!() };
+    mixed.let_apache_kafka_lead(apache).await;
+    mixed.replace_with_apache(added).await.unwrap();
+    change_under_apache_kafka(&mut mixed, apache, added).await;
+    mixed.kill(absent).await;
+    change_under_apache_kafka(&mut mixed, apache, added).await;
+    mixed.apache[&added].become_leader(mixed.apache[&apache].epoch() + 1);
+    mixed.write(1).await;
+
+    mixed.replace_with_kedge(absent).await;
+    mixed.caught_up().await;
+    assert!(mixed.apache[&added].leads());
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_observer_does_not_begin_a_take() {
+    let (mut mixed, ids) = under_apache_kafka(5).await;
+    change_under_apache_kafka(&mut mixed, ids[0], ids[4]).await;
+    // With the observer, three of five controllers are passive.
+    for id in [ids[0], ids[3]] {
+        mixed.kill(id).await;
+    }
+    sleep(Duration::from_secs(60)).await;
+    assert!(mixed.cluster.running().iter().all(is_passive), "{}", mixed.describe());
+    mixed.return_to_kedge_and_check().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_on_another_directory_is_no_successor() {
+    let (mut mixed, ids) = Mixed::start_dynamic(3).await.release_follower().await;
+    let leader = mixed.cluster.node(ids[1]);
+    leader.introductions().note_directory(ids[0], identity(9).directory_id);
+    assert_eq!(mixed.hand_over().await, Err(HandoverError::NoSuccessor));
+    leader.introductions().note_directory(ids[0], identity(ids[0]).directory_id);
+    mixed.let_apache_kafka_lead(ids[0]).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_seal_waits_for_the_record_of_a_change() {
     let (mut mixed, ids) = Mixed::start_dynamic(5).await.release_follower().await;
     let removal = VoterChange::Remove { id: ids[4], directory_id: identity(ids[4]).directory_id };

@@ -99,6 +99,15 @@ impl Mixed {
         Mixed::start_with(voters_count, configure_dynamic).await
     }
 
+    /// The only bootstrap server of each node is the node itself.
+    pub(super) async fn start_dynamic_without_servers(voters_count: i32) -> Mixed {
+        let configure = |config: &mut RaftNodeConfig| {
+            configure_dynamic(config);
+            config.bootstrap_servers = vec![identity(config.node_id).endpoint.address()];
+        };
+        Mixed::start_with(voters_count, configure).await
+    }
+
     async fn start_with(voters_count: i32, configure: fn(&mut RaftNodeConfig)) -> Mixed {
         let voter_ids: Vec<i32> = (1..=voters_count).collect();
         let mut mixed = Mixed {

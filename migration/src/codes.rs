@@ -513,7 +513,8 @@ codes! {
         "Run Apache Kafka 4.0 or later on these voters, or stop them.";
     pub(crate) HANDOVER_NO_MAJORITY 823 Block, "too few Kedge voters to take the quorum over",
         "Only a majority of the voters is certain to have every committed metadata change.",
-        "Replace Apache Kafka with Kedge on a majority of the voters, and wait until they have caught up.";
+        "Replace Apache Kafka with Kedge on a majority of the voters, and wait until they have caught up. With two voters, \
+         add a third first.";
     pub HANDOVER_REFUSED 824 Block, "a voter refused the command",
         "The quorum changed while the command ran. The reason is shown with the code.",
         "Run kedge handover status, and then run the command again.";

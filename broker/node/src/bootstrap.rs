@@ -286,8 +286,8 @@ mod tests {
              with a supported --release-version"
         );
         assert_eq!(
-            problem(&file(&[ours(), level("kraft.version", 1)])),
-            "FILE: feature kraft.version at level 1 is not supported"
+            problem(&file(&[ours(), level("share.version", 1)])),
+            "FILE: feature share.version at level 1 is not supported; format the directory with --feature share.version=0"
         );
         assert!(decode(&file(&[ours(), level("kraft.version", 0)]), "FILE").is_ok());
         let topic = MetadataRecord::Topic(Default::default());
@@ -305,6 +305,19 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join(BOOTSTRAP_CHECKPOINT);
         std::fs::write(&file, Bootstrap::default().encode(5)).unwrap();
+        let mut image = Image::empty(kedge_metadata_state::Dialect::kraft(MetadataVersion::MIN));
+        let older = Some(MetadataVersion::KAFKA_3_9);
+        for (level, is_kept) in [(None, true), (Some(MetadataVersion::LATEST), true), (older, false), (older, false)] {
+            image.features.metadata_version = level;
+            Bootstrap::remove_if_newer(dir.path(), &image).unwrap();
+            assert_eq!(file.exists(), is_kept, "{level:?}");
+        }
+    }
+
+    #[test]
+    fn a_damaged_file_stops_only_a_controller_without_metadata() {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join(BOOTSTRAP_CHECKPOINT), "").unwrap();
         assert!(matches!(Bootstrap::read_if_needed(dir.path(), false), Err(BootstrapError::Damaged { .. })));
         Bootstrap::read_if_needed(dir.path(), true).unwrap();
     }

@@ -11,7 +11,7 @@ use crate::{
     Context, Decision, DecisionUnit, Subject,
     cluster_view::after,
     deletion::withdraw_deletions,
-    election::{leave_isrs, repair_leadership},
+    election::{leave_isrs, repair_leadership, revisit_leaderless},
     features,
 };
 
@@ -48,6 +48,10 @@ pub fn activate(context: &mut Context<'_>, log: LogState) -> Decision<()> {
         && let Some(id) = &context.settings.new_metadata_log_id
     {
         units.push(DecisionUnit::new(Subject::Cluster, [id.to_record()]));
+    }
+    // An Apache Kafka controller may have left a partition without a leader although a replica can lead it.
+    if matches!(context.image.features.zk_migration_state, ZkMigrationState::None | ZkMigrationState::PostMigration) {
+        units.extend(revisit_leaderless(context.image, context.settings, None));
     }
     Decision { units, response: () }
 }

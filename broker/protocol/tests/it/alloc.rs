@@ -162,9 +162,11 @@ fn large_frames_of_tiny_elements() {
                 }
             }
             largest = largest.max(check(message, version, frame.clone().freeze(), "large frame"));
-            let start = random() as usize % 24;
-            frame[start..start + 3].copy_from_slice(&[0x80, 0x80, 0x05]);
-            largest = largest.max(check(message, version, frame.freeze(), "large frame, compact count"));
+            for start in 0..24 {
+                let mut frame = BytesMut::from(&vec![fill; frame.len()][..]);
+                frame[start..start + 3].copy_from_slice(&[0x80, 0x80, 0x05]);
+                largest = largest.max(check(message, version, frame.freeze(), "large frame, compact count"));
+            }
         }
     });
     // Otherwise these frames would prove nothing about the budget.

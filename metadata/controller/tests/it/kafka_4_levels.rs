@@ -85,6 +85,19 @@ fn bootstrapped(adjust: impl FnOnce(&mut Cluster)) -> Cluster {
 }
 
 #[test]
+fn a_new_controller_elects_a_replica_that_its_predecessor_has_passed_over() {
+    let mut cluster = with_topic(2);
+    cluster.fence(&[3, 2, 1]);
+    let activate = |cluster: &mut Cluster| {
+        cluster.quietly(|context, _| activation::activate(context, LogState::default()));
+        cluster.partition("t", 0).leader
+    };
+    assert_eq!(activate(&mut cluster), -1);
+    std::sync::Arc::make_mut(cluster.image.cluster.brokers.get_mut(&1).unwrap()).fenced = false;
+    assert_eq!(activate(&mut cluster), 1);
+}
+
+#[test]
 fn replicas_that_leave_below_the_minimum_are_elected_if_they_stopped_cleanly() {
     let mut cluster = with_topic(2);
     cluster.fence(&[3]);

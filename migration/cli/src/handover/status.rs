@@ -88,6 +88,9 @@ fn next_step(survey: &Survey) -> &'static str {
             "run kedge handover start, or switch the Apache Kafka voters back to Kedge"
         }
         Some(Leader::Kedge(_)) => "to hand the quorum over, run kedge handover release for one follower",
+        Some(Leader::ApacheKafka(_)) if has("passive") && voters.take().is_err() => {
+            "replace each Kedge voter with Apache Kafka, or give Kedge a majority of the voters for kedge handover take"
+        }
         Some(Leader::ApacheKafka(_)) if has("passive") || has("released") => {
             "replace each Kedge voter with Apache Kafka, or run kedge handover take"
         }

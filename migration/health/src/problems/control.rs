@@ -171,7 +171,10 @@ fn handover(scene: &Scene<'_>) -> Option<Problem> {
         "A handover is in progress, and the Kedge voters are passive. If this voter fails, the cluster has no controller until \
          Kedge takes the quorum back.",
     );
-    Some(problem.next("Replace the next voter with Apache Kafka.", scene.commands.own("handover status")))
+    Some(problem.next(
+        "Replace the next voter with Apache Kafka, or take the quorum over.",
+        scene.commands.own("handover status"),
+    ))
 }
 
 fn migration(scene: &Scene<'_>) -> Vec<Problem> {

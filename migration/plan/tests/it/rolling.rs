@@ -279,7 +279,7 @@ fn an_operation_that_the_cluster_does_not_allow_is_refused() {
     fn runs(survey: &mut Survey, id: i32, program: Option<Program>) {
         survey.get_mut(&id).unwrap().program = program;
     }
-    let cases: [(Change, Edit, &str); 12] = [
+    let cases: [(Change, Edit, &str); 11] = [
         (RESTART, |survey, _| drop(survey.remove(&4)), "Node 4 is in the cluster"),
         (RESTART, |_, cluster| drop(cluster.nodes.remove(&4)), "Node 4 of the inventory"),
         (RESTART, |survey, _| runs(survey, 4, None), "node 4 is not running"),

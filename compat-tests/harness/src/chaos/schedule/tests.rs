@@ -71,7 +71,8 @@ fn the_duration_adds_rounds() {
 
 #[test]
 fn a_run_keeps_to_its_duration_however_long_a_task_takes() {
-    let duration = 6 * TEN_MINUTES;
+    // The tasks that no run leaves out have to fit.
+    let duration = 9 * TEN_MINUTES;
     for run in (1..).map_while(set::run) {
         for task_time in [12, 25, 47].map(Duration::from_secs) {
             let mut elapsed = Duration::ZERO;

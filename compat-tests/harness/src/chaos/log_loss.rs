@@ -29,6 +29,8 @@ const OLD_LOG_TIME: Duration = Duration::from_secs(6);
 impl Run<'_> {
     pub(super) fn back_up(&self) -> Checked<()> {
         let commands = &self.nodes.commands;
+        // There is none before the first backup.
+        let _ = std::fs::remove_file(commands.site.directory().join(OLD_BACKUP));
         commands.must_succeed(&commands.metadata_quorum(&format!("backup --out {OLD_BACKUP}")))
     }
 

@@ -23,7 +23,8 @@ use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
     cluster::{
-        Cluster, Mode, Shape, broker_properties, wait_for_controller, wait_until_brokers_know_each_other, with_all,
+        Cluster, Mode, Shape, broker_properties, controller_properties, wait_for_controller,
+        wait_until_brokers_know_each_other, with_all,
     },
     dynamic_quorum,
     handover::Handover,
@@ -271,7 +272,9 @@ impl Walk<'_> {
     }
 
     fn through_the_take(&mut self, site: &TestSite) {
-        let mut configs = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
+        let controllers = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
+        let of_controllers = controller_properties().merged(&properties());
+        let mut configs = Vec::from_iter(controllers.into_iter().map(|it| with_all(it, &of_controllers)));
         let settings = broker_properties(2).merged(&properties());
         configs.extend([1, 2].map(|id| with_all(KafkaConfig::kraft_broker(site, id, "").unwrap(), &settings)));
         let nodes = dynamic_quorum::create_on_apache_kafka(site, configs);

@@ -43,6 +43,9 @@ pub enum LogLosses {
 
 impl Schedule {
     /// Adds a backup, and losses of metadata logs in `dual` and `final`.
+    ///
+    /// A log that was recovered from the brokers or taken from Apache Kafka may not know its earlier eras, and `recover` then cannot compare
+    /// it with an older backup. The operator therefore takes a new one.
     #[must_use]
     pub fn with_log_losses(mut self, amount: LogLosses) -> Schedule {
         let mut random = Random::new(!self.seed);
@@ -51,6 +54,7 @@ impl Schedule {
         for task in std::mem::take(&mut self.tasks) {
             self.tasks.push(task.clone());
             runs_last_release &= task.activity != Activity::Restart(Restart::NewRelease);
+            has_backup &= task.activity.command() != Some(Command::Take);
             if runs_last_release || !matches!(task.state, State::Dual | State::Final) {
                 continue;
             }
@@ -60,8 +64,10 @@ impl Schedule {
                 self.tasks.push(added(Activity::BackUp));
             }
             if is_milestone(&task.activity) || task.spare.is_some() && random.one_in(SPARE_TASKS_PER_LOSS) {
-                let losses = draw_losses(&mut random, self.scenario.n_voters(), amount);
-                self.tasks.extend(losses.into_iter().map(Activity::LoseLogs).map(added));
+                for loss in draw_losses(&mut random, self.scenario.n_voters(), amount) {
+                    self.tasks.push(added(Activity::LoseLogs(loss)));
+                    self.tasks.extend((loss.n_voters == self.scenario.n_voters()).then(|| added(Activity::BackUp)));
+                }
             }
         }
         self

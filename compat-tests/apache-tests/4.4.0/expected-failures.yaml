@@ -392,6 +392,11 @@
     - KRaftClusterTest#testUnregisterController
 
 - kind: not-run
+  reason: The test stops a partition's leader. By chance, that is the broker of a combined node, which a process cannot stop alone.
+  tests:
+    - DescribeConsumerGroupTest#testDescribeConsumerGroupWithoutLeaders
+
+- kind: not-run
   reason: The test needs share groups or streams groups.
   tests:
     - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithGroupReadAndTopicReadAcl

@@ -148,10 +148,7 @@ pub(crate) async fn start(
     let zookeeper = ControllerZooKeeper::new(config.clone(), common.zookeeper.clone(), move || log.image());
     let mut tasks = follow_security(common, cluster_id, &raft, &zookeeper);
     let commits = Arc::new(MigrationCommits::new(config, common));
-    // After a restart, a voter that has followed Apache Kafka may know none of its records to be committed.
-    let has_followed_apache_kafka = raft.status().mode != VoterMode::Openraft { generation: 0 };
-    let has_log = has_followed_apache_kafka || raft.metadata_log().image().features.metadata_version.is_some();
-    let bootstrap = Bootstrap::read_if_needed(&config.metadata_log_dir, has_log)?;
+    let bootstrap = Bootstrap::read_if_needed(&config.metadata_log_dir, has_log(&raft))?;
     let handle = controller_runtime::start(ControllerConfig {
         store: Arc::new(raft.store()),
         node_id: config.node_id,
@@ -208,17 +205,19 @@ pub(crate) async fn start(
     tasks.extend(crash_detectors::of_voter(config, common, &raft, &voters, &handle));
     let listener = serve(socket, listener, apis, config, common)?;
     recovery::first_start::check(config, cluster_id, &raft, &Connectors::of(common)).await?;
-    tasks.extend(auto_join::start(config, common.security.to_controllers.clone(), &raft, cluster_id, directory_id));
-    tokio::spawn(registration::keep_registered(
-        config.clone(),
-        common.security.to_controllers.clone(),
-        raft.clone(),
-        voters,
-        own,
-    ));
+    let connector = &common.security.to_controllers;
+    tasks.extend(auto_join::start(config, connector.clone(), &raft, cluster_id, directory_id));
+    tokio::spawn(registration::keep_registered(config.clone(), connector.clone(), raft.clone(), voters, own));
     info!(node_id = config.node_id, address = %listener.local_address, "[ControllerServer id={}] started", config.node_id);
     let parts = ControllerParts { raft, handle, answering };
     Ok(RunningController { parts, listener, config: config.clone(), tasks })
+}
+
+/// Whether the cluster's metadata log exists. After a restart, a voter that has followed Apache Kafka may know none of its records to be
+/// committed.
+fn has_log(raft: &RaftNode) -> bool {
+    let has_followed_apache_kafka = raft.status().mode != VoterMode::Openraft { generation: 0 };
+    has_followed_apache_kafka || raft.metadata_log().image().features.metadata_version.is_some()
 }
 
 /// Serves the node API, and passes on the principal and address of each caller.

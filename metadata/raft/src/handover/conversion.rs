@@ -1,4 +1,4 @@
-//! The Raft entries that a take makes of a passive voter's batches. Pure.
+//! The Raft entries that a take makes of a passive voter's batches.
 //!
 //! An entry depends only on the log up to its batch. Voters that convert their logs independently therefore get equal entries for equal
 //! logs, and openraft's election compares the logs as Kafka's does. An entry's term is its batch's epoch. Its index grows with the offset

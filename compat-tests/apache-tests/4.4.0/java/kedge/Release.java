@@ -71,7 +71,11 @@ final class Release {
         String directory = node.config.metadataLogDir();
         MetaProperties identity = node.shared.metaPropsEnsemble().logDirProps().get(directory);
         Path file = Path.of(directory, MetaPropertiesEnsemble.META_PROPERTIES_NAME);
-        PropertiesUtils.writePropertiesFile(identity.toProperties(), file.toString(), false);
+        // A test may start a second kit on the directories of the first, without formatting them.
+        String clusterId = PropertiesUtils.readPropertiesFile(file.toString()).getProperty("cluster.id");
+        if (identity.clusterId().filter(clusterId::equals).isPresent()) {
+            PropertiesUtils.writePropertiesFile(identity.toProperties(), file.toString(), false);
+        }
     }
 
     void afterBrokerHasStarted() {}

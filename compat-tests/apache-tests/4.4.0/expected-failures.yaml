@@ -125,6 +125,12 @@
       - CordonedLogDirsIntegrationTest#testUpdateCordonedDirsViaController
 
 - kind: difference
+  reason: A reassignment may leave a replica on a cordoned broker, so that several brokers can be emptied one by one.
+  fails_with:
+    "but nothing was thrown":
+      - CordonedLogDirsIntegrationTest#testAlterPartitionWithCordonedLogDirs
+
+- kind: difference
   reason: kraft.version 1 is accepted only alone in its request.
   fails_with:
     "Could not upgrade metadata.version to 18":

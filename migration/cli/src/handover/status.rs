@@ -71,7 +71,8 @@ fn role(survey: &Survey, id: BrokerId) -> &'static str {
 fn next_step(survey: &Survey) -> &'static str {
     let voters = &survey.voters;
     let has = |wanted: &str| voters.0.keys().any(|id| role(survey, *id) == wanted);
-    let has_apache_kafka = voters.0.values().any(|voter| matches!(voter, Voter::ApacheKafka { .. }));
+    let apache_count = voters.0.values().filter(|voter| matches!(voter, Voter::ApacheKafka { .. })).count();
+    let (has_apache_kafka, is_mostly_kedge) = (apache_count > 0, 2 * apache_count < voters.0.len());
     match voters.leader() {
         None if voters.take().is_ok() => {
             "wait for the passive voters to take the quorum back, or run kedge handover take"
@@ -88,7 +89,7 @@ fn next_step(survey: &Survey) -> &'static str {
             "run kedge handover start, or switch the Apache Kafka voters back to Kedge"
         }
         Some(Leader::Kedge(_)) => "to hand the quorum over, run kedge handover release for one follower",
-        Some(Leader::ApacheKafka(_)) if has("passive") && voters.take().is_err() => {
+        Some(Leader::ApacheKafka(_)) if has("passive") && !is_mostly_kedge => {
             "replace each Kedge voter with Apache Kafka, or give Kedge a majority of the voters for kedge handover take"
         }
         Some(Leader::ApacheKafka(_)) if has("passive") || has("released") => {

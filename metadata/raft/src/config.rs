@@ -175,6 +175,11 @@ impl RaftNodeConfig {
         dynamic.map_or(self.voter_ids.contains(&self.node_id), |it| it.contains(self.node_id, self.directory_id))
     }
 
+    /// Whether a node that knows these voters belongs to a dynamic quorum, or waits to join one.
+    pub(crate) fn is_dynamic(&self, dynamic: Option<&VoterSet>) -> bool {
+        self.voter_ids.is_empty() || dynamic.is_some()
+    }
+
     pub(crate) fn bootstrap_targets(&self) -> impl Iterator<Item = Target> {
         self.bootstrap_servers.iter().map(|address| Target::any_node(address))
     }

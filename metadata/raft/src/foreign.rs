@@ -51,7 +51,7 @@ use kedge_metadata_state::{
 };
 use kedge_metadata_store::OffsetAndEpoch;
 use kedge_protocol::batch::{BatchHeader, BatchIter};
-use openraft::{EntryPayload, Membership};
+use openraft::EntryPayload;
 
 use crate::{
     codec::invalid,
@@ -62,7 +62,7 @@ use crate::{
     quorum_state::QuorumState,
     replay::{replay_from, with_sidecar},
     snapshot::{self, Point, SnapshotFiles, sidecar_records},
-    types::{Member, StoredMembership, log_id, membership_of, raft_node_id},
+    types::{StoredMembership, log_id, membership_of, raft_node_id, static_membership},
     wal::{
         WalStore,
         recover::{RecoveredWal, recover},
@@ -222,11 +222,7 @@ impl ForeignLog {
         let wal = WalStore::open(raft_log_dir, raft_node_id(config.node_id))?;
         let term = self.raise_vote(wal, &quorum_state, &point, config.node_id).await?;
         let id = log_id(term, self.highest_raft_index() + 1);
-        let voter = BTreeMap::from([(raft_node_id(config.node_id), Member::default())]);
-        let membership = match &point.voters {
-            Some(voters) => membership_of(voters),
-            None => Membership::new(vec![voter.keys().copied().collect()], voter),
-        };
+        let membership = point.voters.as_ref().map_or_else(|| static_membership([config.node_id]), membership_of);
         (point.log_id, point.membership) = (Some(id), StoredMembership::new(Some(id), membership));
         snapshot::write(&dir, &image, &point, &config.crash_points).map_err(in_dir)?;
         tracing::info!(

@@ -252,7 +252,7 @@ impl RaftNode {
 
     /// Whether this node belongs to a dynamic quorum, or waits to join one.
     pub fn is_dynamic(&self) -> bool {
-        self.inner.environment.config.voter_ids.is_empty() || self.dynamic_voters().is_some()
+        self.inner.environment.config.is_dynamic(self.dynamic_voters().as_ref())
     }
 
     /// The voters of a dynamic quorum as this node counts them. During a change, they are ahead of the last committed VotersRecord.

@@ -28,6 +28,12 @@ pub(crate) fn membership_of(voters: &VoterSet) -> Membership<u64, Member> {
     Membership::new(vec![members.keys().copied().collect()], members)
 }
 
+/// The membership of a static quorum with these node IDs.
+pub(crate) fn static_membership(ids: impl IntoIterator<Item = i32>) -> Membership<u64, Member> {
+    let members: BTreeMap<_, _> = ids.into_iter().map(|id| (raft_node_id(id), Member::default())).collect();
+    Membership::new(vec![members.keys().copied().collect()], members)
+}
+
 openraft::declare_raft_types!(
     /// Our choice of openraft's types. Node ids are Kafka's `node.id`.
     pub TypeConfig:

@@ -13,7 +13,7 @@
 //!
 //! If the membership came after the batch, a leader could replicate and commit the record with a majority of the old voters alone.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use kedge_metadata_state::voters::VoterSet;
@@ -23,7 +23,7 @@ use openraft::{EntryPayload, Membership};
 use crate::{
     entry::MetadataEntry,
     snapshot::Point,
-    types::{Entry, LogId, Member, StoredMembership, log_id, membership_of, raft_node_id, term_of},
+    types::{Entry, LogId, Member, StoredMembership, log_id, membership_of, static_membership, term_of},
 };
 
 /// The conversion of one log.
@@ -36,10 +36,7 @@ pub(super) struct Conversion {
 impl Conversion {
     /// `first_voters` is none in a static quorum.
     pub(super) fn new(static_ids: &BTreeSet<i32>, first_voters: Option<&VoterSet>) -> Conversion {
-        let of_static_ids = || {
-            let members: BTreeMap<_, _> = static_ids.iter().map(|id| (raft_node_id(*id), Member::default())).collect();
-            Membership::new(vec![members.keys().copied().collect()], members)
-        };
+        let of_static_ids = || static_membership(static_ids.iter().copied());
         Conversion {
             is_dynamic: first_voters.is_some(),
             first_membership: first_voters.map_or_else(of_static_ids, membership_of),

@@ -115,11 +115,12 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
         if file.rejoins.is_none() {
             // Apache Kafka may have run here since.
             let refusal = |why| StartError::Foreign { path: dir.clone(), problem: format!("cannot be used: {why}") };
-            check_followable(config).map_err(refusal)?;
+            let log = PassiveLog::read(config, None, &[]).map_err(|error| refusal(error.to_string()))?;
+            check_followable(config, &log).map_err(refusal)?;
         }
     } else if let Some(found) = foreign::find(&dir, &config.raft_log_dir())? {
-        if is_voter_among_others(config, &found)? {
-            let image = check_followable(config).map_err(|why| found.refusal(why))?;
+        if let Some(log) = log_among_others(config, &found)? {
+            let image = check_followable(config, &log).map_err(|why| found.refusal(why))?;
             check_not_migrating(&image).map_err(|why| found.refusal(why))?;
             let sidecar =
                 found.known_sidecar().map_err(&in_dir)?.into_iter().filter(directory::outlasts_handover).collect();
@@ -131,24 +132,23 @@ pub(crate) async fn open(environment: &Environment) -> Result<Mode, StartError> 
     start(environment, PreviousMode::default()).await
 }
 
-/// Whether Apache Kafka has used the directory in a quorum that this node cannot continue alone, and its files are the node's whole state.
+/// The log, if Apache Kafka has used the directory in a quorum that this node cannot continue alone, and its files are the node's whole state.
 ///
 /// That is not known if there is a Raft log too, unless Kedge was the only voter. Apache Kafka could then start only after a clean
 /// shutdown, and has added the other voters since, for which the quorum has to be dynamic.
-fn is_voter_among_others(config: &RaftNodeConfig, found: &ForeignLog) -> Result<bool, StartError> {
+fn log_among_others(config: &RaftNodeConfig, found: &ForeignLog) -> Result<Option<PassiveLog>, StartError> {
     let is_unguarded = QuorumState::read(&config.dir()).is_ok_and(|state| state.access == Access::Any);
     let has_raft_log = config.raft_log_dir().exists();
     if !is_unguarded || (has_raft_log && !found.was_only_member(config)) {
-        return Ok(false);
+        return Ok(None);
     }
     let log = PassiveLog::read(config, None, &[]).map_err(|error| found.refusal(error))?;
     let has_others = !config.is_voter(log.voters()) || !config.other_voters(log.voters()).is_empty();
-    Ok(has_others && (!has_raft_log || log.voters().is_some()))
+    Ok((has_others && (!has_raft_log || log.voters().is_some())).then_some(log))
 }
 
 /// Checks that a passive voter can use the directory, without changing it. Returns the metadata at the end of the log.
-fn check_followable(config: &RaftNodeConfig) -> Result<kedge_metadata_state::Image, String> {
-    let log = PassiveLog::read(config, None, &[]).map_err(|error| error.to_string())?;
+fn check_followable(config: &RaftNodeConfig, log: &PassiveLog) -> Result<kedge_metadata_state::Image, String> {
     let image = log.image_at_end().map_err(|error| error.to_string())?;
     if let Some(voters) = log.voters() {
         return check_listener(config, voters).map(|()| image);

@@ -53,7 +53,7 @@ impl PassiveVoter {
     }
 
     fn is_dynamic(&self) -> bool {
-        self.environment.config.voter_ids.is_empty() || self.dynamic_voters().is_some()
+        self.environment.config.is_dynamic(self.state().log.voters())
     }
 
     /// As in Kafka, the address with which the leader was named goes before the one in the log, which may be missing or outdated.

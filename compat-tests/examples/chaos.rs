@@ -36,6 +36,9 @@ struct Arguments {
     /// No voter loses its metadata log. --data-loss implies this
     #[arg(long, conflicts_with = "run")]
     keep_metadata_logs: bool,
+    /// Instead of a migration, Apache Kafka 4.4 creates a secured cluster, which becomes Kedge and Apache Kafka again
+    #[arg(long, conflicts_with_all = ["run", "minutes", "data_loss", "keep_metadata_logs", "Scenario"])]
+    round_trip: bool,
     /// Also does this damage, so that the run has to fail
     #[arg(long, value_name = "DAMAGE")]
     plant: Option<Plant>,
@@ -55,6 +58,9 @@ fn command() -> clap::Command {
 
 fn schedule(arguments: &Arguments, matches: &ArgMatches) -> Schedule {
     let Some(seed) = arguments.seed else { return arguments.run.and_then(set::run).expect("clap has checked it") };
+    if arguments.round_trip {
+        return Schedule::round_trip(seed);
+    }
     let given = |id: &str| Some(matches.get_raw(id)?.next()?.to_string_lossy().into_owned());
     let scenario = Scenario::choose(seed, given)
         .unwrap_or_else(|error| command().error(ErrorKind::ArgumentConflict, error).exit());

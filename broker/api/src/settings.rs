@@ -64,6 +64,8 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
             heartbeat_interval_ms: config.group_consumer_heartbeat_interval_ms,
             heartbeat_interval_range_ms: config.group_consumer_min_heartbeat_interval_ms
                 ..=config.group_consumer_max_heartbeat_interval_ms,
+            assignment_interval_range_ms: config.group_consumer_min_assignment_interval_ms
+                ..=config.group_consumer_max_assignment_interval_ms,
         },
         static_configs: config.static_configs.clone(),
     }

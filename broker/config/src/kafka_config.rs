@@ -388,6 +388,12 @@ kafka_config! {
         group_consumer_min_heartbeat_interval_ms: i32 = "group.consumer.min.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
         /// Highest `consumer.heartbeat.interval.ms` that a group may be given.
         group_consumer_max_heartbeat_interval_ms: i32 = "group.consumer.max.heartbeat.interval.ms", "15000", at_least(1), ReadOnly;
+        /// The shortest time between two assignments of a group.
+        group_consumer_assignment_interval_ms: i32 = "group.consumer.assignment.interval.ms", "1000", at_least(0), ClusterWide;
+        /// Lowest assignment interval.
+        group_consumer_min_assignment_interval_ms: i32 = "group.consumer.min.assignment.interval.ms", "0", at_least(0), ReadOnly;
+        /// Highest assignment interval.
+        group_consumer_max_assignment_interval_ms: i32 = "group.consumer.max.assignment.interval.ms", "15000", at_least(0), ReadOnly;
         /// Which way a group with members may change its protocol.
         group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy", "bidirectional", ANY, ReadOnly;
 

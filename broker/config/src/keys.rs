@@ -57,6 +57,7 @@ const COMBINED_KEYS: &[KeySpec] = &[
     key("delegation.token.master.key", Password, None, ReadOnly, Honoured),
     key("max.connections.per.ip.overrides", String, Some(""), ClusterWide, Honoured),
     key("message.max.bytes", Int, Some("1048588"), ClusterWide, Honoured),
+    key("max.decompressed.message.bytes", Int, Some("2147483639"), ClusterWide, Honoured),
     key("kedge.ssl.kernel.enable", Boolean, Some("true"), ReadOnly, Honoured),
     key("kedge.admin.listen", String, Some("127.0.0.1:9404"), ReadOnly, Honoured),
     key("compression.type", String, Some("producer"), ClusterWide, Honoured),

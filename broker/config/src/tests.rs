@@ -315,7 +315,12 @@ fn dynamic_keys_are_apaches() {
     for spec in keys().filter(|spec| !spec.name.starts_with("kedge.")) {
         let row = rows.iter().find(|row| row[0] == spec.name);
         let dynamic = match row.map(|row| row[1]) {
-            // Kafka 4.3 added it.
+            // Kafka 4.3 and 4.4 added these.
+            None if ["group.consumer.assignment.interval.ms", "max.decompressed.message.bytes"]
+                .contains(&spec.name) =>
+            {
+                Dynamic::ClusterWide
+            }
             None if spec.name == "cordoned.log.dirs" => Dynamic::PerBroker,
             None => Dynamic::ReadOnly,
             Some("cluster-wide") => Dynamic::ClusterWide,

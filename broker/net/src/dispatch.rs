@@ -130,7 +130,9 @@ struct LaterVersions {
 /// APIs that come and go with the cluster's authority, or with a feature.
 struct AtTimes {
     keys: Vec<ApiKey>,
-    are_served: Box<dyn Fn() -> bool + Send + Sync>,
+    are_listed: Box<dyn Fn() -> bool + Send + Sync>,
+    /// Whether a request reaches its handler also while the API is not listed.
+    are_always_served: bool,
 }
 
 /// Requests that wait until the node is ready.
@@ -179,7 +181,16 @@ impl ApiTable {
         are_served: impl Fn() -> bool + Send + Sync + 'static,
         keys: impl Into<Vec<ApiKey>>,
     ) {
-        self.at_times.push(AtTimes { keys: keys.into(), are_served: Box::new(are_served) });
+        self.at_times.push(AtTimes { keys: keys.into(), are_listed: Box::new(are_served), are_always_served: false });
+    }
+
+    /// Lists `keys` only while `are_listed` says so. At other times, their handlers have to refuse the requests.
+    pub fn list_only_while(
+        &mut self,
+        are_listed: impl Fn() -> bool + Send + Sync + 'static,
+        keys: impl Into<Vec<ApiKey>>,
+    ) {
+        self.at_times.push(AtTimes { keys: keys.into(), are_listed: Box::new(are_listed), are_always_served: true });
     }
 
     /// Lists the versions above these only while `are_listed` says so. They are served even then, because a client asks for the list only
@@ -202,12 +213,13 @@ impl ApiTable {
         self.entries.remove(&key.0);
     }
 
-    fn is_there(&self, key: ApiKey) -> bool {
-        self.at_times.iter().all(|some| !some.keys.contains(&key) || (some.are_served)())
+    /// The conditions that keep an API out of ApiVersions at the moment.
+    fn unmet_conditions(&self, key: ApiKey) -> impl Iterator<Item = &AtTimes> {
+        self.at_times.iter().filter(move |some| some.keys.contains(&key) && !(some.are_listed)())
     }
 
     fn entry(&self, key: ApiKey) -> Option<&ApiEntry> {
-        self.entries.get(&key.0).filter(|_| self.is_there(key))
+        self.entries.get(&key.0).filter(|_| self.unmet_conditions(key).all(|some| some.are_always_served))
     }
 
     /// Serves versions of an API. The range must lie within what the codec knows.

@@ -319,7 +319,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join(BOOTSTRAP_CHECKPOINT), "").unwrap();
         assert!(matches!(Bootstrap::read_if_needed(dir.path(), false), Err(BootstrapError::Damaged { .. })));
-        Bootstrap::read_if_needed(dir.path(), true).unwrap();
+        assert_eq!(Bootstrap::read_if_needed(dir.path(), true).unwrap(), Bootstrap::default());
     }
 
     #[test]

@@ -277,7 +277,13 @@ impl Node {
 async fn a_raft_request_begins_with_its_kind() {
     use RaftRpc::*;
     let node = Node::answering(32_000, b"\x00response");
-    let transport = RaftConnections::new(node.connector.clone(), 1, "cluster", &[(2, ADDRESS.to_owned())].into());
+    let transport = RaftConnections::new(
+        node.connector.clone(),
+        (1, Default::default()),
+        None,
+        "cluster",
+        &[(2, ADDRESS.to_owned())].into(),
+    );
     for rpc in [Append, Pulse, Vote, Snapshot, Handover, Reconfiguration] {
         let response = transport.call(&Peer::static_voter(2), rpc, Bytes::from_static(b"rpc"), TIMEOUT).await;
         assert_eq!(response.unwrap(), b"\x00response"[..]);

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use kedge_config::{Effect, effect, key_spec};
-use kedge_config_schema::{self as config_schema, ConfigKey, TOPIC_CONFIGS, is_of_store};
+use kedge_config_schema::{self as config_schema, ConfigKey, INTERNAL_SEGMENT_BYTES, TOPIC_CONFIGS, is_of_store};
 use kedge_controller::configs;
 use kedge_log::LogConfig;
 use kedge_metadata_state::{
@@ -21,7 +21,8 @@ pub(super) const VERIFICATION: &str = "transaction.partition.verification.enable
 pub(super) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 /// The dynamic broker configs that other parts than the logs read from the image.
-const LOOKED_UP: [&str; 3] = ["min.insync.replicas", UNCLEAN_LEADER_ELECTION, VERIFICATION];
+const LOOKED_UP: [&str; 4] =
+    ["group.consumer.assignment.interval.ms", "min.insync.replicas", UNCLEAN_LEADER_ELECTION, VERIFICATION];
 
 /// Topic configs that decide which records are removed.
 const CLEANUP_KEYS: [&str; 5] =
@@ -59,7 +60,9 @@ pub(super) fn log_config(
     let defaults =
         TOPIC_CONFIGS.iter().filter_map(|key| Some((key.name, configs::dynamic_default(image, broker_id, key)?.0)));
     let overrides = topic_name.and_then(|name| image.configs.topic(name));
-    let overrides = overrides.into_iter().flat_map(|configs| configs.iter());
+    // Set again at the end, because it takes precedence over `segment.bytes`.
+    let internal = overrides.and_then(|configs| configs.get_key_value(INTERNAL_SEGMENT_BYTES));
+    let overrides = overrides.into_iter().flat_map(|configs| configs.iter()).chain(internal);
     let mut config = in_file.clone();
     if let Some(stored_ms) = read_only_retention_ms(image, broker_id) {
         let is_unlimited = stored_ms < 0 || config.retention_ms < 0;

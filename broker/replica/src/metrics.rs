@@ -100,6 +100,8 @@ pub struct ReplicaMetrics {
     topics: Mutex<BTreeMap<String, Weak<TopicMetrics>>>,
     /// Batches appended for clients and coordinators.
     pub produced_batches: AtomicU64,
+    /// Batches of clients that were refused as corrupt.
+    pub corrupt_batches: Meter,
     /// Batches of idempotent producers that were stored already.
     pub duplicate_batches: AtomicU64,
     /// Bytes handed to followers.

@@ -199,6 +199,8 @@ impl ReplicaManager {
         partition.topic_metrics.appended(counted);
         if counted == Err(ErrorCode::MESSAGE_TOO_LARGE) {
             partition.count(|metrics| &metrics.bytes_rejected, records.len() as u64);
+        } else if counted == Err(ErrorCode::CORRUPT_MESSAGE) {
+            metrics.corrupt_batches.add(1);
         }
         match appended {
             Ok(append) => {

@@ -1,7 +1,7 @@
-//! `kedge configs`: Kafka 3.9's `kafka-configs.sh` for topics, brokers, loggers, users, clients and addresses, and Kafka 4's for groups.
+//! `kedge configs`: Kafka 3.9's `kafka-configs.sh` for all its entity types, and Kafka 4's for groups.
 //!
 //! Unlike there, a broker's config is changed by IncrementalAlterConfigs, as Apache 4 does it: two operators at once do not undo
-//! each other's change. No error repeats a password. Client metrics are refused by name: no broker of Kedge has them.
+//! each other's change. No error repeats a password.
 
 mod clients;
 mod entities;
@@ -38,6 +38,7 @@ pub(crate) const TOPIC_RESOURCE: i8 = 2;
 /// A broker, or with an empty name the default of all brokers.
 pub(crate) const BROKER_RESOURCE: i8 = 4;
 const LOGGER_RESOURCE: i8 = 8;
+const CLIENT_METRICS_RESOURCE: i8 = 16;
 const GROUP_RESOURCE: i8 = 32;
 /// Source code of what was set on a topic.
 pub(crate) const TOPIC_CONFIG_SOURCE: i8 = 1;
@@ -56,8 +57,6 @@ const SOURCES: [&str; 9] = [
 /// Operations of IncrementalAlterConfigs.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
-/// Kafka's entity types that this tool does not serve.
-const ABSENT_TYPES: [&str; 1] = ["client-metrics"];
 
 /// Arguments of `kedge configs`.
 #[derive(Debug, Args)]
@@ -74,8 +73,8 @@ pub struct ConfigsArgs {
     /// With --describe, shows all configs instead of only the dynamic ones.
     #[arg(long)]
     all: bool,
-    /// Entity type: topics, brokers, broker-loggers, groups, users, clients or ips. Give both users and clients to
-    /// select a client ID of one user.
+    /// Entity type: topics, brokers, broker-loggers, groups, client-metrics, users, clients or ips. Give both users and
+    /// clients to select a client ID of one user.
     #[arg(long, value_name = "TYPE")]
     entity_type: Vec<String>,
     #[command(flatten)]
@@ -92,6 +91,9 @@ pub struct ConfigsArgs {
     /// Short for --entity-type groups --entity-name GROUP.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Option<String>,
+    /// Short for --entity-type client-metrics --entity-name NAME.
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true)]
+    client_metrics: Option<String>,
     /// Configs to set, such as k1=v1,k2=[v1,v2],k3=v3. Put square brackets around a value that contains commas.
     #[arg(long, value_name = "CONFIGS")]
     add_config: Option<String>,
@@ -172,6 +174,9 @@ pub(crate) enum Entity {
     Loggers(i32),
     Group(String),
     EveryGroup,
+    /// A subscription to client metrics.
+    Subscription(String),
+    EverySubscription,
 }
 
 impl Entity {
@@ -181,14 +186,19 @@ impl Entity {
             Entity::Broker(_) | Entity::BrokerDefault | Entity::EveryBroker => BROKER_RESOURCE,
             Entity::Loggers(_) => LOGGER_RESOURCE,
             Entity::Group(_) | Entity::EveryGroup => GROUP_RESOURCE,
+            Entity::Subscription(_) | Entity::EverySubscription => CLIENT_METRICS_RESOURCE,
         }
     }
 
     fn resource_name(&self) -> String {
         match self {
-            Entity::Topic(name) | Entity::Group(name) => name.clone(),
+            Entity::Topic(name) | Entity::Group(name) | Entity::Subscription(name) => name.clone(),
             Entity::Broker(id) | Entity::Loggers(id) => id.to_string(),
-            Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker | Entity::EveryGroup => String::new(),
+            Entity::EveryTopic
+            | Entity::BrokerDefault
+            | Entity::EveryBroker
+            | Entity::EveryGroup
+            | Entity::EverySubscription => String::new(),
         }
     }
 
@@ -204,6 +214,7 @@ impl Entity {
             Entity::Broker(_) => 2,
             Entity::BrokerDefault | Entity::EveryBroker => 3,
             Entity::Loggers(_) => 6,
+            Entity::Subscription(_) | Entity::EverySubscription => 7,
             Entity::Group(_) | Entity::EveryGroup => 8,
         }
     }
@@ -316,6 +327,9 @@ impl ConfigsArgs {
             (None, Some(Entity::EveryGroup)) => {
                 Err(ToolError::new("an entity name must be specified with --alter of groups"))
             }
+            (None, Some(Entity::EverySubscription)) => {
+                Err(ToolError::new("an entity name must be specified with --alter of client-metrics"))
+            }
             (None, None | Some(Entity::EveryBroker)) => Err(ToolError::new(nameless)),
             (None, Some(entity)) => Ok(Action::Alter(entity, self.changes()?)),
         }
@@ -355,6 +369,7 @@ impl ConfigsArgs {
             ("topics", self.topic.is_some()),
             ("brokers", self.broker.is_some() || self.broker_defaults),
             ("groups", self.group.is_some()),
+            ("client-metrics", self.client_metrics.is_some()),
             ("broker-loggers", self.broker_logger.is_some()),
         ];
         flags.into_iter().filter_map(|(name, is_given)| is_given.then_some(name)).collect()
@@ -379,11 +394,13 @@ impl ConfigsArgs {
                 ToolError(format!("The entity name for {kind} must be a valid integer broker id, but it is: {id}"))
             })
         };
-        match (kind, name.or(self.broker_logger.as_ref()).map(String::as_str)) {
+        match (kind, name.or(self.broker_logger.as_ref()).or(self.client_metrics.as_ref()).map(String::as_str)) {
             ("topics", Some("") | None) => Ok(Entity::EveryTopic),
             ("topics", Some(name)) => Ok(Entity::Topic(name.to_owned())),
             ("groups", Some("") | None) => Ok(Entity::EveryGroup),
             ("groups", Some(name)) => Ok(Entity::Group(name.to_owned())),
+            ("client-metrics", Some("") | None) => Ok(Entity::EverySubscription),
+            ("client-metrics", Some(name)) => Ok(Entity::Subscription(name.to_owned())),
             ("brokers", None) if !self.broker_defaults => Ok(Entity::EveryBroker),
             ("brokers", Some("") | None) => Ok(Entity::BrokerDefault),
             ("brokers", Some(id)) => node_id(id).map(Entity::Broker),
@@ -392,11 +409,8 @@ impl ConfigsArgs {
                 Err(ToolError(format!("an entity name must be specified with --{action} of broker-loggers")))
             }
             ("broker-loggers", Some(id)) => node_id(id).map(Entity::Loggers),
-            (kind, _) if ABSENT_TYPES.contains(&kind) => Err(ToolError(format!(
-                "Entity type {kind} is not supported: use topics, brokers, broker-loggers, groups, users, clients or ips"
-            ))),
             (kind, _) => Err(ToolError(format!(
-                "Invalid entity type {kind}, the entity type must be one of topics, brokers, broker-loggers, groups, users, clients, ips with a --bootstrap-server argument"
+                "Invalid entity type {kind}, the entity type must be one of topics, brokers, broker-loggers, groups, client-metrics, users, clients, ips with a --bootstrap-server argument"
             ))),
         }
     }
@@ -470,6 +484,11 @@ async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Resul
             ids.into_iter().map(Entity::Broker).chain([Entity::BrokerDefault]).collect()
         }
         Entity::EveryGroup => group_ids(client).await?.into_iter().map(Entity::Group).collect(),
+        Entity::EverySubscription => {
+            let (error_code, names) = resource_names(client, CLIENT_METRICS_RESOURCE).await?;
+            check(error_code, None)?;
+            names.into_iter().map(Entity::Subscription).collect()
+        }
         one => vec![one.clone()],
     };
     let mut text = String::new();
@@ -483,21 +502,27 @@ async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Resul
 /// The groups that exist, and those that only have configs.
 async fn group_ids(client: &mut AdminClient) -> Result<BTreeSet<String>, ToolError> {
     let mut ids: BTreeSet<String> = listed(client).await?.into_iter().map(|group| group.name).collect();
+    let (error_code, configured) = resource_names(client, GROUP_RESOURCE).await?;
+    // A user without permissions on the cluster can still describe the groups that exist.
+    if error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 {
+        check(error_code, None)?;
+    }
+    ids.extend(configured);
+    Ok(ids)
+}
+
+/// The error code of ListConfigResources, and the resources of a type that have configs. A cluster without that API has none.
+async fn resource_names(client: &mut AdminClient, resource_type: i8) -> Result<(i16, BTreeSet<String>), ToolError> {
     if !client.is_served::<ListClientMetricsResourcesRequest>(Target::Any).await? {
-        return Ok(ids);
+        return Ok(Default::default());
     }
     // Version 0 cannot carry the types, and lists only client metrics.
     let make = |api_version| ListClientMetricsResourcesRequest {
-        resource_types: if api_version == 0 { Vec::new() } else { vec![GROUP_RESOURCE] },
+        resource_types: if api_version == 0 { Vec::new() } else { vec![resource_type] },
     };
     let answer = client.call(Target::Any, ANY_VERSION, make, |_| false).await?;
-    // A user without permissions on the cluster can still describe the groups that exist.
-    if answer.error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 {
-        check(answer.error_code, None)?;
-    }
-    let groups = answer.client_metrics_resources.into_iter().filter(|it| it.resource_type == GROUP_RESOURCE);
-    ids.extend(groups.map(|group| group.name));
-    Ok(ids)
+    let resources = answer.client_metrics_resources.into_iter().filter(|it| it.resource_type == resource_type);
+    Ok((answer.error_code, resources.map(|resource| resource.name).collect()))
 }
 
 fn describe_entity(entity: &Entity, configs: &[DescribeConfigsResourceResult], all: bool) -> String {
@@ -506,10 +531,13 @@ fn describe_entity(entity: &Entity, configs: &[DescribeConfigsResourceResult], a
         Entity::Topic(name) => format!("{which} configs for topic {name} are:\n"),
         Entity::Broker(id) => format!("{which} configs for broker {id} are:\n"),
         Entity::Loggers(id) => format!("{which} configs for broker-logger {id} are:\n"),
+        Entity::Subscription(name) => format!("{which} configs for client-metric {name} are:\n"),
         Entity::Group(name) => format!("{which} configs for group {name} are:\n"),
-        Entity::EveryTopic | Entity::BrokerDefault | Entity::EveryBroker | Entity::EveryGroup => {
-            "Default configs for brokers in the cluster are:\n".to_owned()
-        }
+        Entity::EveryTopic
+        | Entity::BrokerDefault
+        | Entity::EveryBroker
+        | Entity::EveryGroup
+        | Entity::EverySubscription => "Default configs for brokers in the cluster are:\n".to_owned(),
     };
     let shown = |config: &&DescribeConfigsResourceResult| all || config.config_source == entity.dynamic_source();
     let mut configs: Vec<&DescribeConfigsResourceResult> = configs.iter().filter(shown).collect();
@@ -575,6 +603,7 @@ async fn alter(client: &mut AdminClient, entity: &Entity, changes: &Changes) -> 
         Entity::Topic(name) => format!("Completed updating config for topic {name}.\n"),
         Entity::Broker(id) => format!("Completed updating config for broker {id}.\n"),
         Entity::Loggers(id) => format!("Completed updating config for broker-logger {id}.\n"),
+        Entity::Subscription(name) => format!("Completed updating config for client-metric {name}.\n"),
         Entity::Group(name) => format!("Completed updating config for group {name}.\n"),
         _ => "Completed updating default config for brokers in the cluster.\n".to_owned(),
     })

@@ -244,14 +244,6 @@
       - FeatureCommandTest#testUpgradeMetadataVersionWithZk
 
 - kind: limit
-  reason: Without group.version=1, Kedge does not offer the consumer protocol, and closes a connection that uses it.
-  fails_with:
-    "java.io.EOFException (from ConsumerGroupDescribeRequestsTest.scala:49)":
-      - ConsumerGroupDescribeRequestsTest#testConsumerGroupDescribeWithZookeeperCluster
-    "java.io.EOFException (from ConsumerGroupHeartbeatRequestTest.scala:368)":
-      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenDisabledByStaticConfig
-
-- kind: limit
   reason: DescribeConfigs omits the broker configs of features that Kedge does not have.
   fails_with:
     "PlaintextAdminIntegrationTest.scala:510":
@@ -300,12 +292,6 @@
   fails_with:
     "The `MessageConversionsTimeMs` in fetch request metric count is not incremented":
       - FetchRequestDownConversionConfigTest#testV1FetchFromConsumer
-
-- kind: limit
-  reason: Kedge does not have the meter InvalidMessageCrcRecordsPerSec, which the test reads as its last step.
-  fails_with:
-    "ProduceRequestTest.scala:208: org.opentest4j.AssertionFailedError: expected: <0> but was: <1>":
-      - ProduceRequestTest#testCorruptLz4ProduceRequest
 
 - kind: jvm
   reason: The test calls a part of Apache Kafka's server that has no equivalent outside the JVM.

@@ -51,38 +51,20 @@
     - ReassignPartitionsCommandTest#testDisallowReplicationFactorChange
 
 - kind: difference
-  reason: The first epoch of a group is 1, as in Kafka 3.9. Kafka 4.4 begins with 2, and assigns partitions in batches.
-  fails_with:
-    "groupEpoch=2":
-      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeIncludesPartitionsPendingRevocation
-      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWithNewGroupCoordinator
-    "expected: <2> but was: <1>":
-      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsAccessibleWhenNewGroupCoordinatorIsEnabled
-      - ConsumerGroupHeartbeatRequestTest#testFencedMemberCanRejoinWithEpochZero
-      - ConsumerGroupHeartbeatRequestTest#testRejoiningStaticMemberGetsAssignmentsBackWhenNewGroupCoordinatorIsEnabled
-      - ConsumerGroupHeartbeatRequestTest#testStaticMemberRemovedAfterSessionTimeoutExpiryWhenNewGroupCoordinatorIsEnabled
-      - ConsumerGroupHeartbeatRequestTest#testUpdateConsumerGroupHeartbeatConfigSuccessful
-    "memberEpoch=2":
-      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatRebalance
-    "expected: <2> but was: <3>":
-      - ConsumerProtocolMigrationTest#testOnlineMigrationWithCooperativeAssignmentStrategyAndDynamicMembers
-      - ConsumerProtocolMigrationTest#testOnlineMigrationWithCooperativeAssignmentStrategyAndStaticMembers
-      - ConsumerProtocolMigrationTest#testOnlineMigrationWithEagerAssignmentStrategyAndDynamicMembers
-      - ConsumerProtocolMigrationTest#testOnlineMigrationWithEagerAssignmentStrategyAndStaticMembers
-    "expected: <Optional[4]> but was: <Optional[3]>":
-      - PlaintextAdminIntegrationTest#testDescribeGroups[2]
-
-- kind: difference
   reason: A regular expression is resolved within the heartbeat that brings it, and not in the background.
   fails_with:
     "Unexpected assignment":
       - AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegex
       - AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegexWithDifferentMemberAcls
       - AuthorizerIntegrationTest#testConsumerGroupHeartbeatWithRegexWithTopicDescribeAclAddedAndRemoved
+    "expected: <1> but was: <2>":
+      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatWithRegularExpression
 
 - kind: difference
-  reason: Groups, and the topics of a group's offsets, are listed in another order.
+  reason: Groups, their members, and the topics of a group's offsets are listed in another order.
   fails_with:
+    "members=[Member(memberId='member-2'":
+      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWithNewGroupCoordinator
     "ListedGroup(":
       - ListGroupsRequestTest#testListGroupsWithNewConsumerGroupProtocol
     "expected: <HashSet(OffsetFetchResponseGroup(":
@@ -108,6 +90,12 @@
   fails_with:
     "expected: <0> but was: <76>":
       - FetchRequestTest#testZStdCompressedTopic
+
+- kind: difference
+  reason: The names of Kedge's marker files end with .deleted, so that Apache Kafka removes them when it loads a log.
+  fails_with:
+    "timed out waiting for removing deleted log segment":
+      - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
 
 - kind: difference
   reason: The default min.insync.replicas of 1 is not stored as a cluster-wide config.
@@ -203,43 +191,8 @@
       - KRaftClusterTest#testRemoteLogManagerInstantiation
 
 - kind: limit
-  reason: Kedge has no client telemetry, and so no client metrics configs.
+  reason: Kedge ignores group.coordinator.rebalance.protocols.
   fails_with:
-    "resource type 16":
-      - ConfigCommandIntegrationTest#testClientMetricsConfigUpdate
-      - PlaintextAdminIntegrationTest#testListClientMetricsResources
-      - PlaintextAdminIntegrationTest#testListConfigResources
-    "expected: <true> but was: <false>":
-      - ConfigCommandIntegrationTest#testIntervalMsParser
-    "Completed updating config for client-metric":
-      - ConfigCommandIntegrationTest#testNullStatusOnKraftCommandAlterClientMetrics
-
-- kind: limit
-  reason: Kedge does not have internal.segment.bytes, which Kafka has for its tests.
-  fails_with:
-    "Unknown topic config name: internal.segment.bytes":
-      - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
-      - PlaintextAdminIntegrationTest#testDeleteRecordsAfterCorruptRecords
-      - TopicCommandTest#testCreateWithInternalConfig
-
-- kind: limit
-  reason: Kedge does not have max.decompressed.message.bytes.
-  fails_with:
-    "expected: <87> but was: <0>":
-      - ProduceRequestTest#testBrokerDefaultMaxDecompressedMessageBytesAppliesToTopicWithoutOverride
-    "was not applied":
-      - ProduceRequestTest#testBrokerDefaultMaxDecompressedMessageBytesIsDynamicallyReconfigurable
-    "Unknown topic config name: max.decompressed":
-      - ProduceRequestTest#testMaxDecompressedMessageBytesIsDynamicallyReconfigurable
-    "timed out":
-      - ProduceRequestTest#testProduceRejectsCompressedRecordExceedingMaxDecompressedMessageBytes
-
-- kind: limit
-  reason: Without group.version=1, Kedge closes a connection that uses the consumer protocol. It ignores group.coordinator.rebalance.protocols.
-  fails_with:
-    "EOFException":
-      - ConsumerGroupDescribeRequestTest#testConsumerGroupDescribeWhenFeatureFlagNotEnabled
-      - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenFeatureFlagNotEnabled
     "errorCode=35":
       - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenDisabledByStaticConfig
 
@@ -254,12 +207,6 @@
   fails_with:
     "NOT_RUNNING":
       - LogDirFailureTest#testLogDirNotificationTimeout
-
-- kind: limit
-  reason: Kedge does not have the meter InvalidMessageCrcRecordsPerSec, which the test reads as its last step.
-  fails_with:
-    "expected: <1> but was: <0>":
-      - ProduceRequestTest#testCorruptLz4ProduceRequest
 
 - kind: limit
   reason: The test also expects the APIs or features of share and streams groups, besides checking others.

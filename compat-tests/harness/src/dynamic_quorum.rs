@@ -153,37 +153,39 @@ fn is_controller(config: &KafkaConfig) -> bool {
     config.properties().get("process.roles") == Some("controller")
 }
 
-/// Starts separate controllers and brokers as a new dynamic quorum. `start` gets each node with the flags of its `storage format`.
-pub fn create(configs: Vec<KafkaConfig>, start: impl Fn(KafkaConfig, &[&str]) -> Node) -> Vec<Node> {
+/// Separate controllers and brokers as a new dynamic quorum, each with the flags of its `storage format`.
+pub fn prepare(configs: Vec<KafkaConfig>) -> Vec<(KafkaConfig, String)> {
     let controllers = || configs.iter().filter(|config| is_controller(config));
     let addresses = Vec::from_iter(controllers().map(address)).join(",");
     let voter = |config| format!("{id}@{}:directoryOfVoter{id}xA", address(config), id = node_id(config));
     let voters = Vec::from_iter(controllers().map(voter)).join(",");
-    let start = |config: KafkaConfig| {
-        let flags = if is_controller(&config) { vec!["-I", &voters] } else { vec!["-N"] };
-        start(with_bootstrap_servers(config, &addresses), &flags)
+    let with_flags = |config: KafkaConfig| {
+        let flags = if is_controller(&config) { format!("-I {voters}") } else { "-N".to_owned() };
+        (with_bootstrap_servers(config, &addresses), flags)
     };
-    let mut nodes: Vec<Node> = configs.into_iter().map(start).collect();
+    configs.into_iter().map(with_flags).collect()
+}
+
+/// Starts such a quorum. `start` gets each node with its flags.
+pub fn create(configs: Vec<KafkaConfig>, start: impl Fn(KafkaConfig, &[&str]) -> Node) -> Vec<Node> {
+    let start = |(config, flags): (KafkaConfig, String)| start(config, &Vec::from_iter(flags.split(' ')));
+    let mut nodes: Vec<Node> = prepare(configs).into_iter().map(start).collect();
     nodes.iter_mut().for_each(Node::wait_until_started);
     nodes
 }
 
-/// The same on Apache Kafka 4.4, with its default levels except those of share and streams groups.
+/// The same on Apache Kafka 4.4.
 pub fn create_on_apache_kafka(site: &TestSite, configs: Vec<KafkaConfig>) -> Vec<Node> {
     create(configs, |config, flags| {
-        let config = config.with_version(ClassPath::Kafka4_4_0);
-        let line = format!(
-            "format -t {TEST_CLUSTER_ID} -c {} {} --feature share.version=0 --feature streams.version=0",
-            config.write().unwrap().display(),
-            flags.join(" ")
-        );
-        JavaTool::storage(site)
-            .of_version(ClassPath::Kafka4_4_0)
-            .args(line.split(' '))
-            .run()
-            .unwrap()
-            .success()
-            .unwrap();
-        Node::Apache(config.start_without_waiting().unwrap())
+        format_on_apache_kafka(site, &config, &flags.join(" "));
+        Node::Apache(config.with_version(ClassPath::Kafka4_4_0).start_without_waiting().unwrap())
     })
+}
+
+/// Formats a node with Apache Kafka 4.4, at its default levels except those of share and streams groups.
+pub fn format_on_apache_kafka(site: &TestSite, config: &KafkaConfig, flags: &str) {
+    let file = config.write().unwrap();
+    let features = "--feature share.version=0 --feature streams.version=0";
+    let line = format!("format -t {TEST_CLUSTER_ID} -c {} {flags} {features}", file.display());
+    JavaTool::storage(site).of_version(ClassPath::Kafka4_4_0).args(line.split(' ')).run().unwrap().success().unwrap();
 }

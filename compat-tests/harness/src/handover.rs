@@ -2,19 +2,52 @@
 
 use std::path::PathBuf;
 
-use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, TestSite, ToolOutput};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, KedgeProcess, Properties, TestSite, ToolOutput};
 use serde_json::Value;
 
 use super::{
     Kedge, SOON,
-    cluster::{Cluster, node_id},
+    cluster::{Cluster, broker_properties, node_id, with_all, with_two_log_dirs},
     metadata_watch::{MetadataWatch, Watched},
+    secured::{Credentials, PLAIN, SCRAM, STANDARD_AUTHORIZER},
     wait_for,
 };
 use crate::node::Node;
 
 /// What a passive voter logs when it converts its log without an operator.
 pub const TAKES_BACK: &str = "the passive voters take it back";
+
+/// Three controllers and two brokers with an authorizer. The nodes authenticate with SASL over TLS, as the super user `node`. Each broker
+/// also has a plaintext listener.
+pub fn secured_configs(site: &TestSite, credentials: &Credentials, settings: &Properties) -> Vec<KafkaConfig> {
+    let node = "user_node=\"hare\" username=\"node\" password=\"hare\"";
+    let common = credentials
+        .stores_of("node")
+        .merged(settings)
+        .with("ssl.keystore.type", "PKCS12")
+        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SASL_SSL")
+        .with("authorizer.class.name", STANDARD_AUTHORIZER)
+        .with("super.users", "User:node;User:ANONYMOUS")
+        .with("sasl.mechanism.controller.protocol", "PLAIN")
+        .with("listener.name.controller.sasl.enabled.mechanisms", "PLAIN")
+        .with("listener.name.controller.plain.sasl.jaas.config", format!("{PLAIN} {node};"));
+    let controllers = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
+    let brokers = [1, 2].map(|id| {
+        let config = KafkaConfig::kraft_broker(site, id, controllers[0].voters()).unwrap();
+        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), site.next_port());
+        with_two_log_dirs(with_all(config, &broker_properties(2)))
+            .0
+            .without("controlled.shutdown.enable")
+            .with("listeners", listeners)
+            .with("inter.broker.listener.name", "SECURE")
+            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
+            .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512")
+            .with("listener.name.secure.plain.sasl.jaas.config", format!("{PLAIN} {node};"))
+            .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
+            .with("transaction.state.log.replication.factor", 2)
+    });
+    controllers.into_iter().chain(brokers).map(|config| with_all(config, &common)).collect()
+}
 
 /// A cluster in a handover. Its methods identify nodes by ID.
 pub struct Handover {

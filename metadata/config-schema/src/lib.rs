@@ -1,4 +1,4 @@
-//! Config keys as Kafka 3.9 defines them: type, default, allowed values, and the broker property a topic config falls
+//! Config keys as Kafka defines them: type, default, allowed values, and the broker property a topic config falls
 //! back to (`LogConfig`, `ServerTopicConfigSynonyms`, `DynamicBrokerConfig`).
 //!
 //! Topic keys are complete: an unknown one is refused, as by Kafka. Broker keys are those that Kafka lets change at run time, but for
@@ -12,8 +12,8 @@ pub mod log_config;
 mod validation;
 
 pub use validation::{
-    InvalidConfig, is_valid_broker_retention, validate_broker_config, validate_thread_count, validate_topic_config,
-    validate_topic_configs_together,
+    InvalidConfig, is_valid_broker_retention, validate, validate_broker_config, validate_thread_count,
+    validate_topic_config, validate_topic_configs_together,
 };
 
 /// A config value's type (Kafka's `ConfigDef.Type`).
@@ -85,6 +85,16 @@ impl Conversion {
     }
 }
 
+/// Which clusters have a config.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Availability {
+    Always,
+    /// Those that follow Kafka 4. On the others, Apache Kafka 3 may still have to read the config.
+    Kafka4,
+    /// The same, but it has no default to describe.
+    Kafka4Internal,
+}
+
 /// One config key.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct ConfigKey {
@@ -95,8 +105,25 @@ pub struct ConfigKey {
     /// The value without any override.
     pub default: &'static str,
     allowed: Allowed,
+    availability: Availability,
     /// Broker properties that give the value where the topic does not, most specific first.
     pub synonyms: &'static [(&'static str, Conversion)],
+}
+
+impl ConfigKey {
+    /// Whether Kafka 3.9 lacks it.
+    pub fn needs_kafka_4(&self) -> bool {
+        self.availability != Availability::Always
+    }
+
+    /// Whether it is described for a topic that does not set it.
+    pub fn has_visible_default(&self, follows_kafka_4: bool) -> bool {
+        self.availability == Availability::Always || (follows_kafka_4 && self.availability == Availability::Kafka4)
+    }
+
+    const fn only(self, availability: Availability) -> ConfigKey {
+        ConfigKey { availability, ..self }
+    }
 }
 
 const fn key(
@@ -106,7 +133,7 @@ const fn key(
     allowed: Allowed,
     synonyms: &'static [(&'static str, Conversion)],
 ) -> ConfigKey {
-    ConfigKey { name, config_type, default, allowed, synonyms }
+    ConfigKey { name, config_type, default, allowed, availability: Availability::Always, synonyms }
 }
 
 use Allowed::{Any, AtLeast, Between, EachOf, Fraction, GzipLevel, KafkaVersion, OneOf, ThrottledReplicas};
@@ -115,7 +142,11 @@ use Conversion::{HoursToMs, MinutesToMs, Same};
 
 const MAX_LONG: &str = "9223372036854775807";
 
-/// Every topic config of Kafka 3.9, by name.
+/// A segment size without the minimum that Kafka 4 has for `segment.bytes`, over which it takes precedence.
+pub const INTERNAL_SEGMENT_BYTES: &str = "internal.segment.bytes";
+const MAX_DECOMPRESSED: &str = "max.decompressed.message.bytes";
+
+/// The topic configs, by name: all of Kafka 3.9, and those of Kafka 4.4 that belong to Kedge's features.
 pub const TOPIC_CONFIGS: &[ConfigKey] = &[
     key("cleanup.policy", List, "delete", EachOf(&["compact", "delete"]), &[("log.cleanup.policy", Same)]),
     key("compression.gzip.level", Int, "-1", GzipLevel, &[("compression.gzip.level", Same)]),
@@ -128,10 +159,13 @@ pub const TOPIC_CONFIGS: &[ConfigKey] = &[
     key("flush.ms", Long, MAX_LONG, AtLeast(0), FLUSH_MS),
     key("follower.replication.throttled.replicas", List, "", ThrottledReplicas, &[]),
     key("index.interval.bytes", Int, "4096", AtLeast(0), &[("log.index.interval.bytes", Same)]),
+    key(INTERNAL_SEGMENT_BYTES, Int, "1073741824", AtLeast(14), &[]).only(Availability::Kafka4Internal),
     key("leader.replication.throttled.replicas", List, "", ThrottledReplicas, &[]),
     key("local.retention.bytes", Long, "-2", AtLeast(-2), &[("log.local.retention.bytes", Same)]),
     key("local.retention.ms", Long, "-2", AtLeast(-2), &[("log.local.retention.ms", Same)]),
     key("max.compaction.lag.ms", Long, MAX_LONG, AtLeast(1), &[("log.cleaner.max.compaction.lag.ms", Same)]),
+    key(MAX_DECOMPRESSED, Int, "2147483639", Between(1, 2_147_483_639), &[(MAX_DECOMPRESSED, Same)])
+        .only(Availability::Kafka4),
     key("max.message.bytes", Int, "1048588", AtLeast(0), &[("message.max.bytes", Same)]),
     key("message.downconversion.enable", Boolean, "true", Any, &[("log.message.downconversion.enable", Same)]),
     key("message.format.version", Text, "3.0-IV1", KafkaVersion, &[("log.message.format.version", Same)]),
@@ -180,10 +214,18 @@ const RETENTION_MS: &[(&str, Conversion)] =
 const SEGMENT_JITTER_MS: &[(&str, Conversion)] = &[("log.roll.jitter.ms", Same), ("log.roll.jitter.hours", HoursToMs)];
 const SEGMENT_MS: &[(&str, Conversion)] = &[("log.roll.ms", Same), ("log.roll.hours", HoursToMs)];
 
+/// The configs of a subscription to client metrics.
+pub const CLIENT_METRICS_CONFIGS: &[ConfigKey] = &[
+    key("interval.ms", Int, "300000", Any, &[]),
+    key("match", List, "", Any, &[]),
+    key("metrics", List, "", Any, &[]),
+];
+
 /// Broker configs that may be set at run time and are no topic config's synonym.
 const BROKER_CONFIGS: &[ConfigKey] = &[
     key("background.threads", Int, "10", AtLeast(1), &[]),
     key("follower.replication.throttled.rate", Long, MAX_LONG, AtLeast(0), &[]),
+    key("group.consumer.assignment.interval.ms", Int, "1000", AtLeast(0), &[]),
     key("leader.replication.throttled.rate", Long, MAX_LONG, AtLeast(0), &[]),
     key("log.cleaner.backoff.ms", Long, "15000", AtLeast(0), &[]),
     key("log.cleaner.dedupe.buffer.size", Long, "134217728", Any, &[]),
@@ -345,12 +387,12 @@ pub fn list_parts(value: &str) -> impl Iterator<Item = &str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{validation::validate, *};
+    use super::*;
 
     #[test]
     fn the_table_is_sorted_and_every_default_is_valid() {
         assert!(TOPIC_CONFIGS.is_sorted_by_key(|key| key.name));
-        assert_eq!(TOPIC_CONFIGS.len(), 36);
+        assert_eq!(TOPIC_CONFIGS.len(), 38);
         for key in TOPIC_CONFIGS.iter().chain(BROKER_CONFIGS).chain(PER_BROKER_CONFIGS) {
             assert_eq!(validate(key.name, key, key.default), Ok(()), "{}", key.name);
         }

@@ -53,6 +53,8 @@ pub struct LogConfig {
     pub file_delete_delay_ms: i64,
     /// `max.message.bytes`.
     pub max_message_bytes: u32,
+    /// `max.decompressed.message.bytes`.
+    pub max_decompressed_message_bytes: u32,
     /// `compression.type`; none is `producer`.
     pub compression: Option<Compression>,
     /// `message.downconversion.enable`.
@@ -84,6 +86,7 @@ impl Default for LogConfig {
             flush_ms: i64::MAX,
             file_delete_delay_ms: 60_000,
             max_message_bytes: 1_048_588,
+            max_decompressed_message_bytes: 2_147_483_639,
             compression: None,
             message_downconversion_enable: true,
             message_timestamp_type: TimestampType::CreateTime,
@@ -106,7 +109,7 @@ impl LogConfig {
     pub fn set(&mut self, key: &str, value: &str) -> Result<bool> {
         let known = ConfigValue { key, value: value.trim() };
         match key {
-            "segment.bytes" => self.segment_bytes = known.at_least(14)?,
+            "segment.bytes" | crate::INTERNAL_SEGMENT_BYTES => self.segment_bytes = known.at_least(14)?,
             "segment.ms" => self.segment_ms = known.at_least(1)?,
             "segment.index.bytes" => self.segment_index_bytes = known.at_least(4)?,
             "index.interval.bytes" => self.index_interval_bytes = known.at_least(0)?,
@@ -121,6 +124,7 @@ impl LogConfig {
             "flush.ms" => self.flush_ms = known.at_least(0)?,
             "file.delete.delay.ms" => self.file_delete_delay_ms = known.at_least(0)?,
             "max.message.bytes" => self.max_message_bytes = known.at_least(0)?,
+            crate::MAX_DECOMPRESSED => self.max_decompressed_message_bytes = known.at_least(1)?,
             "compression.type" => self.compression = known.compression()?,
             "message.downconversion.enable" => self.message_downconversion_enable = known.boolean()?,
             "message.timestamp.type" => self.message_timestamp_type = known.timestamp_type()?,

@@ -135,7 +135,8 @@ fn wrong_value(name: &str, value: &str, expected: &str) -> InvalidConfig {
     InvalidConfig::Value { name: name.to_owned(), value: value.to_owned(), expected: expected.to_owned() }
 }
 
-pub(crate) fn validate(name: &str, key: &ConfigKey, value: &str) -> Result<(), InvalidConfig> {
+/// Checks a value against the type and the allowed values of `key`.
+pub fn validate(name: &str, key: &ConfigKey, value: &str) -> Result<(), InvalidConfig> {
     let trimmed = value.trim();
     let wrong = |expected: &str| Err(wrong_value(name, value, expected));
     let number = match key.config_type {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kedge_metadata_state::{
-    Authority, ErrorCode, Image, MetadataVersion,
+    Authority, ErrorCode, Image,
     acl::{CLUSTER_NAME, Operation, PatternType, Permission, ResourceType, WILDCARD, host_range},
     image::security::{acl_content, acl_id},
     records::{AccessControlEntryRecord, MetadataRecord, RemoveAccessControlEntryRecord},
@@ -212,8 +212,7 @@ fn check_new(image: &Image, acl: &AccessControlEntryRecord) -> ApiResult<()> {
         });
     }
     // Apache Kafka 3 cannot load an ACL for the operation that Kafka 4 has added.
-    let is_kafka_4 =
-        !zookeeper_limits::apply_to(image) && image.features.metadata_version > Some(MetadataVersion::KAFKA_3_9);
+    let is_kafka_4 = !zookeeper_limits::apply_to(image) && image.features.follows_kafka_4();
     let operation = Operation::from_code(acl.operation).filter(|it| is_kafka_4 || *it != Operation::TwoPhaseCommit);
     operation.ok_or_else(|| unknown("operation", acl.operation))?;
     Permission::from_code(acl.permission_type).ok_or_else(|| unknown("permissionType", acl.permission_type))?;

@@ -75,10 +75,7 @@ pub(crate) fn validate_manual(
 
 /// Checks that a broker can get a new replica.
 pub(crate) fn check_not_cordoned(image: &Image, broker_id: BrokerId) -> ApiResult<()> {
-    // The config counts at once, although the broker reports it only with its next heartbeat.
-    let is_configured =
-        image.features.metadata_version_or_default().is_cordoning_supported() && image.configs.is_cordoned(broker_id);
-    if !is_configured && !image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_cordoned()) {
+    if !image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_cordoned()) {
         return Ok(());
     }
     let why = format!(

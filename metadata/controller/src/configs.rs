@@ -13,7 +13,7 @@ use kedge_metadata_state::{
 };
 
 use crate::{
-    ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject, elr,
+    ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject, client_metrics, elr,
     group_configs::{self, GROUP_CONFIGS},
     limits, tiered_storage, topic_name, zookeeper_limits,
 };
@@ -158,7 +158,7 @@ fn alter_resource(
     let mut records = Vec::new();
     let mut values: BTreeMap<&str, Option<String>> = BTreeMap::new();
     for change in changes {
-        let value = new_value(resource, present(&change.name), change)?;
+        let value = new_value(image, resource, present(&change.name), change)?;
         if value.is_some() && config_schema::is_password(&change.name) && !can_keep_passwords(context) {
             let why =
                 format!("{} must be stored encoded in ZooKeeper, but password.encoder.secret is not set", change.name);
@@ -248,6 +248,24 @@ pub fn check_thread_count(
         .map_err(invalid_broker_config)
 }
 
+/// Checks a value that a topic is to get.
+pub(crate) fn validate_topic_config(image: &Image, name: &str, value: &str) -> ApiResult<()> {
+    if topic_config(name).is_some_and(ConfigKey::needs_kafka_4) && !image.features.follows_kafka_4() {
+        let why = format!("{name} needs metadata.version 4.0 or later, because Apache Kafka 3 does not know it");
+        return Err(ApiError::new(ErrorCode::INVALID_CONFIG, why));
+    }
+    config_schema::validate_topic_config(name, value).map_err(invalid_topic_config)
+}
+
+/// A topic with a config that Kafka 3.9 lacks, and the name of that config.
+pub(crate) fn topic_config_of_kafka_4(image: &Image) -> Option<(&str, &'static str)> {
+    let mut topics = image.configs.by_resource.iter().filter(|(it, _)| it.resource_type == ConfigResourceType::Topic);
+    topics.find_map(|(topic, configs)| {
+        let key = configs.keys().filter_map(|name| topic_config(name)).find(|key| key.needs_kafka_4())?;
+        Some((topic.resource_name.as_str(), key.name))
+    })
+}
+
 pub(crate) fn invalid_topic_config(error: config_schema::InvalidConfig) -> ApiError {
     ApiError::new(ErrorCode::INVALID_CONFIG, error.to_string())
 }
@@ -284,14 +302,17 @@ fn check_resource(image: &Image, settings: &Settings, resource: &ConfigResource)
             Err(ApiError::new(ErrorCode::BROKER_ID_NOT_REGISTERED, format!("node {node_id} is not registered")))
         }
         ConfigResourceType::Group => group_configs::check_resource(image, name),
-        ConfigResourceType::ClientMetrics => {
-            Err(ApiError::new(ErrorCode::INVALID_REQUEST, "client-metrics configs are not supported"))
-        }
+        ConfigResourceType::ClientMetrics => client_metrics::check_resource(name),
     }
 }
 
 /// The key's value after the change; none if it goes back to the default.
-fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigChange) -> ApiResult<Option<String>> {
+fn new_value(
+    image: &Image,
+    resource: &ConfigResource,
+    present: Option<&str>,
+    change: &ConfigChange,
+) -> ApiResult<Option<String>> {
     let invalid = |why: String| ApiError::new(ErrorCode::INVALID_CONFIG, why);
     if change.operation == ConfigOperation::Delete {
         return Ok(None);
@@ -300,8 +321,12 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         .value
         .as_deref()
         .ok_or_else(|| ApiError::new(ErrorCode::INVALID_REQUEST, format!("config {} has no value", change.name)))?;
-    let is_topic = resource.resource_type == ConfigResourceType::Topic;
-    let key = if is_topic { topic_config(&change.name) } else { broker_config(&change.name) };
+    let key = match resource.resource_type {
+        ConfigResourceType::Topic => topic_config(&change.name),
+        ConfigResourceType::Broker => broker_config(&change.name),
+        ConfigResourceType::ClientMetrics => client_metrics::key(&change.name),
+        ConfigResourceType::Group => None,
+    };
     let value = match change.operation {
         ConfigOperation::Set => given.to_owned(),
         operation => {
@@ -330,15 +355,15 @@ fn new_value(resource: &ConfigResource, present: Option<&str>, change: &ConfigCh
         );
         return Err(invalid(why));
     }
-    if is_topic {
-        config_schema::validate_topic_config(&change.name, &value).map_err(invalid_topic_config)?;
-    } else if resource.resource_type == ConfigResourceType::Group {
-        if !GROUP_CONFIGS.contains(&change.name.as_str()) {
-            return Err(invalid(format!("Unknown group config name: {}", change.name)));
+    match resource.resource_type {
+        ConfigResourceType::Topic => validate_topic_config(image, &change.name, &value)?,
+        ConfigResourceType::Broker => {
+            let is_of_all = resource.resource_name.is_empty();
+            config_schema::validate_broker_config(&change.name, &value, is_of_all).map_err(invalid_broker_config)?;
         }
-    } else {
-        let is_of_all = resource.resource_name.is_empty();
-        config_schema::validate_broker_config(&change.name, &value, is_of_all).map_err(invalid_broker_config)?;
+        ConfigResourceType::ClientMetrics => client_metrics::validate(image, &change.name, &value)?,
+        ConfigResourceType::Group if GROUP_CONFIGS.contains(&change.name.as_str()) => {}
+        ConfigResourceType::Group => return Err(invalid(format!("Unknown group config name: {}", change.name))),
     }
     Ok(Some(value))
 }
@@ -357,6 +382,8 @@ pub enum ConfigSource {
     StaticBroker = 4,
     /// Kafka's default.
     Default = 5,
+    /// Set for a subscription to client metrics.
+    DynamicClientMetrics = 7,
     /// The group's own override.
     DynamicGroup = 8,
 }
@@ -383,7 +410,10 @@ pub fn effective_topic_configs(
         let (value, source) = own.unwrap_or_else(|| inherited(image, settings, key));
         EffectiveConfig { name: key.name, value, source }
     };
-    TOPIC_CONFIGS.iter().map(effective).collect()
+    let is_shown = |key: &&ConfigKey| {
+        key.has_visible_default(image.features.follows_kafka_4()) || overrides.contains_key(key.name)
+    };
+    TOPIC_CONFIGS.iter().filter(is_shown).map(effective).collect()
 }
 
 /// The value of a topic config that holds for a topic; none if there is no such config.

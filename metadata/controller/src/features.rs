@@ -14,7 +14,7 @@ use kedge_metadata_state::{
     undo,
 };
 
-use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, elr, group_configs};
+use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, configs, elr, group_configs};
 
 const OWN_UPGRADE: &str = "To raise every feature that Kedge has, run: kedge features upgrade --release-version 4.4";
 
@@ -182,6 +182,14 @@ fn check_levels(context: &Context<'_>, update: &FeatureUpdate, updates: &[Featur
             "a downgrade below {} could delete metadata, and is not supported",
             present_version.lowest_downgrade()
         )),
+        METADATA_VERSION_FEATURE if version <= MetadataVersion::KAFKA_3_9 && version < present_version => {
+            match configs::topic_config_of_kafka_4(context.image) {
+                Some((topic, key)) => {
+                    Err(format!("delete {key} of topic {topic} first, because Apache Kafka 3 does not know it"))
+                }
+                None => Ok(()),
+            }
+        }
         ELR_VERSION_FEATURE if update.feature_level > present(context, update) => match version.is_elr_supported() {
             true => elr::enabling(context.image).map(drop),
             false => Err(format!("it requires metadata.version 23 (4.0-IV1), but the cluster would be at {version}")),

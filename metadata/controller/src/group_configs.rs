@@ -1,4 +1,4 @@
-//! Group configs (KIP-848): a group's own timeouts for the consumer protocol, validated as by Kafka 4's `GroupConfig`.
+//! Group configs (KIP-848): a group's own timeouts and intervals for the consumer protocol, validated as by Kafka 4's `GroupConfig`.
 //!
 //! They exist only while `group.version` is 1. ZooKeeper has no place for them, and Apache Kafka 3.9 does not know the resource type: it
 //! would write type 0 into its snapshots, which Kedge cannot load.
@@ -11,9 +11,10 @@ use crate::{ApiError, ApiResult, zookeeper_limits};
 
 const SESSION_TIMEOUT: &str = "consumer.session.timeout.ms";
 const HEARTBEAT_INTERVAL: &str = "consumer.heartbeat.interval.ms";
+const ASSIGNMENT_INTERVAL: &str = "consumer.assignment.interval.ms";
 
 /// Every group config. The broker property with the prefix `group.` is its default.
-pub const GROUP_CONFIGS: [&str; 2] = [HEARTBEAT_INTERVAL, SESSION_TIMEOUT];
+pub const GROUP_CONFIGS: [&str; 3] = [ASSIGNMENT_INTERVAL, HEARTBEAT_INTERVAL, SESSION_TIMEOUT];
 
 /// The controller's `group.consumer.*` properties.
 #[derive(Clone, Debug)]
@@ -26,6 +27,8 @@ pub struct GroupConfigSettings {
     pub heartbeat_interval_ms: i32,
     /// The heartbeat intervals that a group may be given.
     pub heartbeat_interval_range_ms: RangeInclusive<i32>,
+    /// The assignment intervals that a group may be given.
+    pub assignment_interval_range_ms: RangeInclusive<i32>,
 }
 
 impl Default for GroupConfigSettings {
@@ -35,6 +38,7 @@ impl Default for GroupConfigSettings {
             session_timeout_range_ms: 45_000..=60_000,
             heartbeat_interval_ms: 5_000,
             heartbeat_interval_range_ms: 5_000..=15_000,
+            assignment_interval_range_ms: 0..=15_000,
         }
     }
 }
@@ -65,6 +69,7 @@ pub(crate) fn configured_groups(image: &Image) -> impl Iterator<Item = &str> {
 /// Checks a group's configs after a change; `value` gives the override of a key, if there is one.
 pub(crate) fn validate<'a>(settings: &GroupConfigSettings, value: &dyn Fn(&str) -> Option<&'a str>) -> ApiResult<()> {
     let number = |name, range| value(name).map(|text| parse_in_range(name, text, range)).transpose();
+    number(ASSIGNMENT_INTERVAL, &settings.assignment_interval_range_ms)?;
     let interval_ms = number(HEARTBEAT_INTERVAL, &settings.heartbeat_interval_range_ms)?;
     let timeout_ms = number(SESSION_TIMEOUT, &settings.session_timeout_range_ms)?;
     let is_too_short =

@@ -37,6 +37,7 @@
 pub mod acls;
 pub mod activation;
 pub mod brokers;
+pub mod client_metrics;
 pub mod client_quotas;
 pub mod configs;
 pub mod controllers;

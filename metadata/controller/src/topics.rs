@@ -17,7 +17,7 @@ use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Subject,
     assignment::{StoppedBrokers, new_partition, placed, validate_manual},
     configs::invalid_topic_config,
-    configs::{EffectiveConfig, effective_topic_configs},
+    configs::{EffectiveConfig, effective_topic_configs, validate_topic_config},
     limits, random, topic_name, zookeeper_limits,
 };
 
@@ -191,7 +191,7 @@ fn validate_configs(image: &Image, topic: &CreatableTopic) -> ApiResult<BTreeMap
     let mut configs = BTreeMap::new();
     for (key, value) in &topic.configs {
         let value = value.as_ref().ok_or_else(|| invalid(format!("{key} has no value")))?;
-        config_schema::validate_topic_config(key, value).map_err(invalid_topic_config)?;
+        validate_topic_config(image, key, value)?;
         apache_4::check_config(image, key, value).map_err(|why| invalid(why.to_string()))?;
         if configs.insert(key.clone(), value.clone()).is_some() {
             return Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("config {key} is named twice")));

@@ -144,9 +144,16 @@ impl Report {
 
 /// What the overdue voter `own_id` does now. `reports` has an entry for every voter of the quorum, including this one.
 ///
+/// A controller that does not know itself to be a voter (`is_voter`) takes part too, because it may have been added in a record that it
+/// lacks. It only joins a take that a voter has begun. Alone, it would move to an epoch that no leader has, and could not raise the quorum's.
+///
 /// # Errors
 /// What the voter waits for.
-pub fn decide(own_id: BrokerId, reports: &BTreeMap<BrokerId, Result<Report, NotCounted>>) -> Result<Action, Wait> {
+pub fn decide(
+    own_id: BrokerId,
+    is_voter: bool,
+    reports: &BTreeMap<BrokerId, Result<Report, NotCounted>>,
+) -> Result<Action, Wait> {
     let Some(Ok(own)) = reports.get(&own_id) else { return Ok(Action::Nothing) };
     let mut ready = Vec::new();
     let mut not_counted = BTreeMap::new();
@@ -164,9 +171,10 @@ pub fn decide(own_id: BrokerId, reports: &BTreeMap<BrokerId, Result<Report, NotC
     // A voter that is not passive may just have been elected with this voter's vote.
     let gives_up = own.status.is_converted() && has(NotCounted::ApacheKafka) && !has(NotCounted::NotPassive);
     let is_failure = reports.values().flatten().any(|report| report.has_lost_leader || report.status.is_converted());
+    let is_begun = reports.iter().any(|(id, it)| *id != own_id && it.as_ref().is_ok_and(|it| it.status.is_converted()));
     match plan_take(&ready, reports.len()) {
         Ok(_) if !is_failure => Err(Wait::Starting),
-        Ok(generation) if own.count().is_ok() && own.status.accepts_take(generation) => {
+        Ok(generation) if (is_voter || is_begun) && own.count().is_ok() && own.status.accepts_take(generation) => {
             Ok(Action::Convert { generation })
         }
         Ok(_) => Ok(Action::Nothing),
@@ -186,6 +194,10 @@ mod tests {
     /// **r**ecovered log, one that knows no ID (**u**), one that has had no leader since it **b**egan, **a**pache Kafka,
     /// Apache Kafka **3**, Kedge 0.**2**.0, or **s**ilent.
     fn outcome(letters: &str) -> String {
+        outcome_of(true, letters)
+    }
+
+    fn outcome_of(is_voter: bool, letters: &str) -> String {
         let id = MetadataLogId::new(1, Uuid::ZERO);
         let recovery = Recovery { recovered_offset: 10, start_offset: 20, without_brokers: [].into() };
         let status = VoterStatus {
@@ -217,7 +229,7 @@ mod tests {
             '2' => Err(NotCounted::Refuses),
             _ => Err(NotCounted::Silent),
         };
-        match decide(0, &(0..).zip(letters.chars().map(report)).collect()) {
+        match decide(0, is_voter, &(0..).zip(letters.chars().map(report)).collect()) {
             Ok(action) => format!("{action:?}"),
             Err(wait) => wait.to_string(),
         }
@@ -232,6 +244,12 @@ mod tests {
         for letters in ["cps", "cpa", "fpp", "jpp", "npp"] {
             assert_eq!(outcome(letters), "Nothing", "{letters}");
         }
+    }
+
+    #[test]
+    fn an_observer_only_joins_a_take() {
+        assert_eq!(outcome_of(false, "pps"), "Nothing");
+        assert_eq!(outcome_of(false, "pcs"), "Convert { generation: 12 }");
     }
 
     #[test]

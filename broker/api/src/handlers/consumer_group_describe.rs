@@ -10,7 +10,7 @@ use kedge_coordinator::groups::{
     consumer::{ConsumerMember, Partitions, by_topic},
     group::Group,
 };
-use kedge_metadata_state::image::TopicsImage;
+use kedge_metadata_state::Image;
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -35,10 +35,13 @@ pub(crate) async fn handle(
 ) -> Answer<ConsumerGroupDescribeResponse> {
     let image = broker.image.load().image;
     let describe = |group_id: &String| {
+        if !image.features.has_group_version() {
+            return Err(ErrorCode::UNSUPPORTED_VERSION);
+        }
         if !context.authorize(Operation::Describe, Resource::Group(group_id)) {
             return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
         }
-        let found = broker.groups.read_group(group_id, |group| to_described(group?, &image.topics))?;
+        let found = broker.groups.read_group(group_id, |group| to_described(group?, &image))?;
         let mut group = found.ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
         let assignments = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
         let names: BTreeSet<&String> =
@@ -64,8 +67,8 @@ pub(crate) async fn handle(
     ConsumerGroupDescribeResponse { groups: groups.collect(), ..Default::default() }.into()
 }
 
-fn to_described(group: &Group, topics: &TopicsImage) -> Option<DescribedGroup> {
-    let consumer = group.consumer.as_ref()?;
+fn to_described(group: &Group, image: &Image) -> Option<DescribedGroup> {
+    let (consumer, topics) = (group.consumer.as_ref()?, &image.topics);
     let named = |partitions: &Partitions| {
         let existing = by_topic(partitions).into_iter().filter_map(|(topic_id, partitions)| {
             Some(TopicPartitions { topic_id, topic_name: topics.by_id.get(&topic_id)?.name.clone(), partitions })
@@ -83,7 +86,11 @@ fn to_described(group: &Group, topics: &TopicsImage) -> Option<DescribedGroup> {
             client_host: metadata.client_host,
             subscribed_topic_names: metadata.subscribed_topic_names,
             subscribed_topic_regex: Some(metadata.subscribed_topic_regex.unwrap_or_default()),
-            assignment: named(&member.holding.assigned),
+            // Kafka 4.4 includes what the member has yet to revoke, because it still reads that.
+            assignment: match image.features.follows_kafka_4() {
+                true => named(&(&member.holding.assigned | &member.holding.revoking)),
+                false => named(&member.holding.assigned),
+            },
             target_assignment: named(&member.target),
             member_type: if member.is_classic() { CLASSIC_MEMBER } else { CONSUMER_MEMBER },
         }

@@ -53,6 +53,9 @@ async fn beat(
     context: &RequestContext,
     request: ConsumerGroupHeartbeatRequest,
 ) -> Result<BeatReply, Refusal> {
+    if !broker.image.load().image.features.has_group_version() {
+        return Err(ErrorCode::UNSUPPORTED_VERSION.into());
+    }
     if !context.authorize(Operation::Read, Resource::Group(&request.group_id)) {
         return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED.into());
     }

@@ -1,4 +1,4 @@
-//! DescribeConfigs (key 32), versions 0–4: topics, brokers, loggers and groups, on the listeners of brokers and of controllers.
+//! DescribeConfigs (key 32), versions 0–4: topics, brokers, loggers, groups and client metrics, on brokers and on controllers.
 //!
 //! - v1: source and synonyms. v3: type and documentation.
 //! - A topic's value falls back to this broker's dynamic configs, the cluster default, the properties file, Kafka's default. Synonyms
@@ -8,9 +8,9 @@
 use std::{cell::LazyCell, collections::BTreeSet, future::ready, ops::Deref, sync::Arc};
 
 use kedge_config::{Dynamic, KafkaConfig, Kind, is_dynamic_only, key_spec};
-use kedge_config_schema::{self as config_schema, ConfigKey, ConfigType, TOPIC_CONFIGS};
+use kedge_config_schema::{self as config_schema, CLIENT_METRICS_CONFIGS, ConfigKey, ConfigType, TOPIC_CONFIGS};
 use kedge_controller::{
-    Settings,
+    ApiError, Settings, client_metrics,
     configs::{self, ConfigSource},
     group_configs::{self, GROUP_CONFIGS},
 };
@@ -170,6 +170,7 @@ fn describe(
     // An empty list means everything, as none does.
     let is_asked = |name: &str| keys.as_ref().is_none_or(|keys| keys.is_empty() || keys.contains(name));
     let name = asked.resource_name.as_str();
+    let refusal = |error: ApiError| (error.error_code, error.message.unwrap_or_default());
     match ConfigResourceType::from_code(asked.resource_type) {
         Some(ConfigResourceType::Topic) => {
             if !context.authorize(Operation::DescribeConfigs, Resource::Topic(name)) {
@@ -184,6 +185,8 @@ fn describe(
                 let mut synonyms = inherited.clone();
                 if config.source == ConfigSource::DynamicTopic {
                     synonyms.insert(0, synonym(key.name, &config.value, ConfigSource::DynamicTopic));
+                } else if !key.has_visible_default(image.features.follows_kafka_4()) {
+                    return None;
                 }
                 Some(Described {
                     name: config.name.to_owned(),
@@ -194,26 +197,53 @@ fn describe(
                     read_only: false,
                 })
             });
-            Ok(effective.collect())
+            Ok(effective.chain(unknown_configs(image, ConfigResourceType::Topic, name, is_asked)).collect())
         }
         Some(ConfigResourceType::Group) => {
             if !context.authorize(Operation::DescribeConfigs, Resource::Group(name)) {
                 return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, "not authorized".to_owned()));
             }
-            group_configs::check_resource(image, name)
-                .map_err(|error| (error.error_code, error.message.unwrap_or_default()))?;
+            group_configs::check_resource(image, name).map_err(refusal)?;
             let keys = GROUP_CONFIGS.into_iter().filter(|key| is_asked(key));
-            Ok(keys.map(|key| group_config(node, image, name, key)).collect())
+            let known = keys.map(|key| group_config(node, image, name, key));
+            Ok(known.chain(unknown_configs(image, ConfigResourceType::Group, name, is_asked)).collect())
         }
         _ if !context.authorize(Operation::DescribeConfigs, Resource::Cluster) => {
             Err((ErrorCode::CLUSTER_AUTHORIZATION_FAILED, "not authorized".to_owned()))
         }
         Some(ConfigResourceType::Broker) => broker_configs(node, image, name, is_asked),
-        Some(_) | None => Err((
+        Some(ConfigResourceType::ClientMetrics) => {
+            client_metrics::check_resource(name).map_err(refusal)?;
+            let keys = CLIENT_METRICS_CONFIGS.iter().filter(|key| is_asked(key.name));
+            Ok(keys.map(|key| client_metrics_config(image, name, key)).collect())
+        }
+        None => Err((
             ErrorCode::INVALID_REQUEST,
             format!("configs of resource type {} are not supported", asked.resource_type),
         )),
     }
+}
+
+/// The configs that another program has stored for a topic or group. As in Kafka, they are listed without their values, so that a tool can
+/// delete them.
+fn unknown_configs(
+    image: &Image,
+    resource_type: ConfigResourceType,
+    resource_name: &str,
+    is_asked: impl Fn(&str) -> bool,
+) -> Vec<Described> {
+    let is_topic = resource_type == ConfigResourceType::Topic;
+    let source = if is_topic { ConfigSource::DynamicTopic } else { ConfigSource::DynamicGroup };
+    let stored = image.configs.get(resource_type, resource_name).into_iter().flat_map(|configs| configs.keys());
+    let described = |name: &String| Described {
+        name: name.clone(),
+        value: None,
+        synonyms: vec![synonym(name, "", source)],
+        type_code: UNKNOWN,
+        is_sensitive: true,
+        read_only: false,
+    };
+    stored.filter(|name| is_asked(name) && is_secret(resource_type, name)).map(described).collect()
 }
 
 fn group_config(node: &KafkaConfig, image: &Image, group_id: &str, key: &str) -> Described {
@@ -226,6 +256,19 @@ fn group_config(node: &KafkaConfig, image: &Image, group_id: &str, key: &str) ->
         value: synonyms.first().and_then(|nearest| nearest.value.clone()),
         synonyms,
         type_code: type_code(ConfigType::Int),
+        is_sensitive: false,
+        read_only: false,
+    }
+}
+
+fn client_metrics_config(image: &Image, subscription: &str, key: &ConfigKey) -> Described {
+    let configs = image.configs.get(ConfigResourceType::ClientMetrics, subscription);
+    let own = configs.and_then(|configs| configs.get(key.name)).map(String::as_str);
+    Described {
+        name: key.name.to_owned(),
+        value: Some(own.unwrap_or(key.default).to_owned()),
+        synonyms: Vec::from_iter(own.map(|value| synonym(key.name, value, ConfigSource::DynamicClientMetrics))),
+        type_code: type_code(key.config_type),
         is_sensitive: false,
         read_only: false,
     }
@@ -348,6 +391,20 @@ fn type_code(config_type: ConfigType) -> i8 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn stored_configs_that_kedge_does_not_know_are_listed_without_a_value() {
+        use kedge_metadata_state::{Dialect, image::ConfigResource};
+        let mut image = Image::empty(Dialect::ZOOKEEPER);
+        let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "t".to_owned() };
+        let stored = ["remote.copy.lag.ms", "retention.ms"].map(|name| (name.to_owned(), "5".to_owned()));
+        image.configs.by_resource.insert(resource, Arc::new(stored.into_iter().collect()));
+        let [config] = &unknown_configs(&image, ConfigResourceType::Topic, "t", |_| true)[..] else {
+            panic!("not one")
+        };
+        assert_eq!((config.name.as_str(), &config.value, config.is_sensitive), ("remote.copy.lag.ms", &None, true));
+        assert_eq!(config.synonyms[0].source, ConfigSource::DynamicTopic as i8);
+    }
 
     #[test]
     fn passwords_and_configs_of_unknown_type_are_secret() {

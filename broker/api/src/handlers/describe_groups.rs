@@ -9,7 +9,7 @@ use kedge_coordinator::groups::{
     core::{GroupDescription, MemberDescription},
     group::GroupState,
 };
-use kedge_metadata_state::{Image, MetadataVersion, acl::GROUP_CONFIG_OPERATIONS};
+use kedge_metadata_state::{Image, acl::GROUP_CONFIG_OPERATIONS};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -29,9 +29,8 @@ const FIRST_NOT_FOUND_VERSION: i16 = 6;
 /// What the sender may do with a group. Tools of Kafka 3 do not expect the operations on its configs, so a cluster at its levels omits them.
 pub(super) fn authorized_operations(context: &RequestContext, image: &Image, group_id: &str) -> i32 {
     let group = Resource::Group(group_id);
-    let is_kafka_4 = image.features.metadata_version > Some(MetadataVersion::KAFKA_3_9);
     context.authorized_operations(group)
-        | if is_kafka_4 { context.authorized_among(&GROUP_CONFIG_OPERATIONS, group) } else { 0 }
+        | if image.features.follows_kafka_4() { context.authorized_among(&GROUP_CONFIG_OPERATIONS, group) } else { 0 }
 }
 
 pub(crate) async fn handle(

@@ -1,6 +1,6 @@
 //! ListConfigResources (key 74), versions 0–1. The codec has Kafka 3.9's name for it, ListClientMetricsResources.
 //!
-//! - v0 lists only client metrics subscriptions. Kedge does not serve them, so it lists none.
+//! - v0 lists only client metrics subscriptions.
 //! - v1 lists the resources of the given types, or of all types. A group is listed if it has configs.
 
 use std::sync::Arc;
@@ -59,10 +59,9 @@ fn names(image: &Image, resource_type: i8, listener_name: &str) -> Vec<String> {
             let brokers = image.cluster.brokers.values().filter(|broker| broker.listener(listener_name).is_some());
             brokers.map(|broker| broker.broker_id.to_string()).collect()
         }
-        GROUP => {
-            let groups = image.configs.by_resource.keys().filter(|it| it.resource_type == ConfigResourceType::Group);
-            groups.map(|group| group.resource_name.clone()).collect()
+        _ => {
+            let configured = image.configs.by_resource.keys().filter(|it| it.resource_type as i8 == resource_type);
+            configured.map(|resource| resource.resource_name.clone()).collect()
         }
-        _ => Vec::new(),
     }
 }

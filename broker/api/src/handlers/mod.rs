@@ -189,6 +189,6 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     // Only then does every broker that may become a group's coordinator know its records.
     let image = broker.image.clone();
     let is_let_in = move || image.load().image.features.has_group_version();
-    table.serve_only_while(is_let_in, [ApiKey::CONSUMER_GROUP_HEARTBEAT, ApiKey::CONSUMER_GROUP_DESCRIBE]);
+    table.list_only_while(is_let_in, [ApiKey::CONSUMER_GROUP_HEARTBEAT, ApiKey::CONSUMER_GROUP_DESCRIBE]);
     table
 }

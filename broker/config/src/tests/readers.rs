@@ -53,6 +53,7 @@ const COMBINED_READERS: &[(&str, &str)] = &[
     ("log.segment.delete.delay.ms", ".file_delete_delay_ms"),
     ("max.connections.per.ip.overrides", ".max_connections_per_ip_overrides"),
     ("message.max.bytes", ".max_message_bytes"),
+    ("max.decompressed.message.bytes", ".max_decompressed_message_bytes"),
     ("metadata.log.dir", ".metadata_log_dir"),
     ("node.id", ".node_id"),
     ("password.encoder.cipher.algorithm", "\"password.encoder.cipher.algorithm\""),

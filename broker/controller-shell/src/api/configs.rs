@@ -32,7 +32,7 @@ pub fn resource(context: &RequestContext, code: i8, name: &str) -> Result<Config
         return Err(refusal.into());
     }
     match resource_type {
-        Some(ConfigResourceType::ClientMetrics) | None => {
+        None => {
             Err(ApiError::new(ErrorCode::INVALID_REQUEST, format!("configs of resource type {code} are not supported")))
         }
         Some(resource_type) => Ok(ConfigResource { resource_type, resource_name: name.to_owned() }),

@@ -173,38 +173,29 @@ fn fetched(
         }
         FetchVerdict::Records => {}
     }
-    let mut response = FetchResponse {
-        responses: vec![fetch_response::FetchableTopicResponse {
-            topic_id: Uuid::ONE,
-            partitions: vec![partition],
-            ..Default::default()
-        }]
-        .into(),
+    let topic = fetch_response::FetchableTopicResponse {
+        topic_id: Uuid::ONE,
+        partitions: vec![partition],
         ..Default::default()
     };
-    if context.api_version >= FIRST_VERSION_WITH_ENDPOINTS {
-        let endpoint = leader.leader_id.and_then(|leader_id| Some((leader_id, quorum.endpoint(leader_id)?)));
-        response.node_endpoints = endpoint
-            .into_iter()
-            .map(|(node_id, (_, host, port))| fetch_response::NodeEndpoint {
-                node_id,
-                host,
-                port: i32::from(port),
-                rack: None,
-            })
-            .collect();
+    let endpoint =
+        |(node_id, host, port)| fetch_response::NodeEndpoint { node_id, host, port: i32::from(port), rack: None };
+    let endpoints = leader_endpoint(quorum, leader, context.api_version >= FIRST_VERSION_WITH_ENDPOINTS);
+    FetchResponse {
+        responses: vec![topic].into(),
+        node_endpoints: endpoints.map(endpoint).collect(),
+        ..Default::default()
     }
-    response
 }
 
-/// The node ID, host and port of the leader, for the responses that have them from version 1 on. An Apache Kafka voter exits if it hears of
+/// The node ID, host and port of the leader, if the version of the response has a field for them. An Apache Kafka voter exits if it hears of
 /// a leader whose endpoint it does not know.
 pub(super) fn leader_endpoint(
     quorum: &dyn Quorum,
     leader: LeaderAndEpoch,
-    api_version: i16,
+    has_field: bool,
 ) -> impl Iterator<Item = (BrokerId, String, u16)> + use<> {
-    let leader_id = leader.leader_id.filter(|_| api_version > 0);
+    let leader_id = leader.leader_id.filter(|_| has_field);
     leader_id.and_then(|id| quorum.endpoint(id).map(|(_, host, port)| (id, host, port))).into_iter()
 }
 
@@ -262,7 +253,7 @@ pub(crate) async fn fetch_snapshot(
             name: METADATA_TOPIC.to_owned(),
             partitions: vec![answer],
         }],
-        node_endpoints: leader_endpoint(&*quorum, state.leader, context.api_version)
+        node_endpoints: leader_endpoint(&*quorum, state.leader, context.api_version > 0)
             .map(|(node_id, host, port)| fetch_snapshot_response::NodeEndpoint { node_id, host, port })
             .collect(),
         ..Default::default()

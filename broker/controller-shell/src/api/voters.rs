@@ -95,7 +95,7 @@ pub(crate) async fn vote(
         vote_granted: response.is_granted,
     };
     let topic = vote_response::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version)
+    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version > 0)
         .map(|(node_id, host, port)| vote_response::NodeEndpoint { node_id, host, port })
         .collect();
     VoteResponse { topics: vec![topic], node_endpoints, ..Default::default() }.into()
@@ -131,7 +131,7 @@ pub(crate) async fn begin_quorum_epoch(
     };
     let topic =
         begin_quorum_epoch_response::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version)
+    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version > 0)
         .map(|(node_id, host, port)| begin_quorum_epoch_response::NodeEndpoint { node_id, host, port })
         .collect();
     BeginQuorumEpochResponse { topics: vec![topic], node_endpoints, ..Default::default() }.into()
@@ -161,7 +161,7 @@ pub(crate) async fn end_quorum_epoch(
     };
     let topic =
         end_quorum_epoch_response::TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![partition] };
-    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version)
+    let node_endpoints = leader_endpoint(&*quorum, response.leader, context.api_version > 0)
         .map(|(node_id, host, port)| end_quorum_epoch_response::NodeEndpoint { node_id, host, port })
         .collect();
     EndQuorumEpochResponse { topics: vec![topic], node_endpoints, ..Default::default() }.into()

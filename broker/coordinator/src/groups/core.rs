@@ -210,8 +210,8 @@ impl Core {
     }
 
     /// New timeouts apply to each member from its next heartbeat on.
-    pub(super) fn set_group_overrides(&mut self, overrides: GroupOverrides) {
-        self.settings.group_overrides = overrides;
+    pub(super) fn set_consumer_settings(&mut self, defaults: ConsumerSettings, overrides: GroupOverrides) {
+        (self.settings.consumer, self.settings.group_overrides) = (defaults, overrides);
     }
 
     /// Runs an event on a group. Afterwards it updates the group's deadline, and forgets the group if it is vacant.

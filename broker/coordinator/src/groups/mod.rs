@@ -59,10 +59,12 @@ mod sync;
 mod tests;
 pub mod topic_ids;
 
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
 
 use kedge_config::KafkaConfig;
-use kedge_metadata_state::{Authority, Image, Touched, image::ConfigResourceType, oldest_peer_version::Release};
+use kedge_metadata_state::{
+    Authority, BrokerId, Image, Touched, image::ConfigResourceType, oldest_peer_version::Release,
+};
 use kedge_metrics::Sensor;
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
@@ -95,6 +97,9 @@ pub struct GroupCoordinator {
     shards: Shards<Core>,
     /// `offsets.topic.num.partitions`, until the topic exists.
     default_partitions_count: i32,
+    broker_id: BrokerId,
+    /// `group.consumer.assignment.interval.ms` of the properties file, and the bounds of a dynamic value.
+    assignment_interval_ms: (i32, RangeInclusive<i32>),
     /// One permit, held while a regular expression is compiled or matched.
     pattern_work: Semaphore,
     /// Wakes [`GroupCoordinator::resolve_doubts`].
@@ -138,6 +143,8 @@ impl GroupCoordinator {
                 consumer: ConsumerSettings {
                     session_timeout_ms: config.group_consumer_session_timeout_ms,
                     heartbeat_interval_ms: config.group_consumer_heartbeat_interval_ms,
+                    assignment_interval_ms: config.group_consumer_assignment_interval_ms,
+                    follows_kafka_4: false,
                     max_size: usize::try_from(config.group_consumer_max_size).unwrap_or(0),
                     may_upgrade: config.group_consumer_migration_policy.upgrades,
                     may_downgrade: config.group_consumer_migration_policy.downgrades,
@@ -153,6 +160,11 @@ impl GroupCoordinator {
         Arc::new(GroupCoordinator {
             shards: Shards::new(context),
             default_partitions_count: config.offsets_topic_num_partitions,
+            broker_id: config.node_id,
+            assignment_interval_ms: (
+                config.group_consumer_assignment_interval_ms,
+                config.group_consumer_min_assignment_interval_ms..=config.group_consumer_max_assignment_interval_ms,
+            ),
             pattern_work: Semaphore::new(1),
             may_have_doubts: Arc::default(),
         })
@@ -177,8 +189,9 @@ impl GroupCoordinator {
 
     /// The image has changed: `__consumer_offsets` may be there now, or another topic gone.
     pub fn on_metadata(&self, image: &Image, touched: &Touched) {
-        if touched.image_replaced || touched.configs.iter().any(|it| it.resource_type == ConfigResourceType::Group) {
-            self.apply_group_configs(image);
+        let has_configs = touched.configs.iter().any(|it| it.resource_type != ConfigResourceType::Topic);
+        if touched.image_replaced || touched.features || has_configs {
+            self.apply_consumer_settings(image);
         }
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
@@ -211,15 +224,23 @@ impl GroupCoordinator {
         }
     }
 
-    fn apply_group_configs(&self, image: &Image) {
-        let defaults = self.shards.settings().consumer;
+    fn apply_consumer_settings(&self, image: &Image) {
+        let (in_file, bounds) = &self.assignment_interval_ms;
+        let dynamic = kedge_replica::broker_config(image, self.broker_id, "group.consumer.assignment.interval.ms");
+        let dynamic = dynamic.and_then(|value| value.trim().parse::<i32>().ok());
+        let defaults = ConsumerSettings {
+            assignment_interval_ms: dynamic.unwrap_or(*in_file).max(*bounds.start()).min(*bounds.end()),
+            follows_kafka_4: image.features.follows_kafka_4(),
+            ..self.shards.settings().consumer
+        };
         let groups = image.configs.by_resource.iter().filter(|(it, _)| it.resource_type == ConfigResourceType::Group);
         let overrides = groups.map(|(group, configs)| (group.resource_name.clone(), defaults.with_configs(configs)));
         let overrides: GroupOverrides = Arc::new(overrides.collect());
+        self.shards.settings().consumer = defaults;
         self.shards.settings().group_overrides = overrides.clone();
         for shard in self.shards.all() {
             let overrides = overrides.clone();
-            shard.tell(move |core, _| core.set_group_overrides(overrides));
+            shard.tell(move |core, _| core.set_consumer_settings(defaults, overrides));
         }
     }
 

@@ -374,6 +374,7 @@ fn check_produced(
     }
     let limits = ProduceLimits {
         max_message_bytes: config.max_message_bytes as usize,
+        max_decompressed_message_bytes: config.max_decompressed_message_bytes as usize,
         segment_bytes: config.segment_bytes as usize,
         zstd_allowed,
         key_required: config.cleanup_compact,

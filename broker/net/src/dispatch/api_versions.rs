@@ -56,7 +56,9 @@ impl ApiTable {
 
     fn api_versions(&self, error: ErrorCode, is_kedge: bool, include: &dyn Fn(ApiKey) -> bool) -> ApiVersionsResponse {
         let own = (ApiKey::API_VERSIONS.0, ApiVersionsRequest::MIN_VERSION..=ApiVersionsRequest::MAX_VERSION);
-        let is_listed = |key: i16, entry: &ApiEntry| (entry.listed || is_kedge) && self.is_there(ApiKey(key));
+        let is_listed = |key: i16, entry: &ApiEntry| {
+            (entry.listed || is_kedge) && self.unmet_conditions(ApiKey(key)).next().is_none()
+        };
         let listed = self.entries.iter().filter(|(key, entry)| is_listed(**key, entry));
         let mut ranges: BTreeMap<i16, RangeInclusive<i16>> =
             listed.map(|(key, entry)| (*key, entry.versions.clone())).collect();

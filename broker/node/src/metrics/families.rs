@@ -198,6 +198,9 @@ families! {
         BYTES_REJECTED = Meter("bytes") "kafka_server_brokertopicmetrics_bytesrejected_total" ["topic"]
             "Bytes of batches that were larger than max.message.bytes.",
             "kafka.server:type=BrokerTopicMetrics,name=BytesRejectedPerSec,topic=*";
+        INVALID_CRC_RECORDS = Meter("requests") "kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total" []
+            "Produced batches that were rejected as corrupt.",
+            "kafka.server:type=BrokerTopicMetrics,name=InvalidMessageCrcRecordsPerSec";
         PRODUCE_CONVERSIONS = Meter("requests") "kafka_server_brokertopicmetrics_producemessageconversions_total" ["topic"]
             "Records converted from the message formats of old producers.",
             "kafka.server:type=BrokerTopicMetrics,name=ProduceMessageConversionsPerSec,topic=*";

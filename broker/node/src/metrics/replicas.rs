@@ -23,6 +23,7 @@ pub fn collect_replica_instruments(replicas: &ReplicaManager, evictions: &Meter,
     }
     evictions.raise_to(replicas.fetch_session_evictions());
     for (family, meter) in [
+        (&INVALID_CRC_RECORDS, &metrics.corrupt_batches),
         (&REPLICATION_BYTES_IN, &metrics.replicated_bytes),
         (&REPLICATION_BYTES_OUT, &metrics.follower_fetched_bytes),
         (&REASSIGNMENT_BYTES_IN, &metrics.reassignment_bytes_in),

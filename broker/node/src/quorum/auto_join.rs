@@ -63,9 +63,9 @@ async fn keep_joined(
         let known = raft.dynamic_voters().into_iter().flat_map(|voters| voters.addresses().into_values());
         for address in known.chain(config.controller_quorum_bootstrap_servers.iter().cloned()) {
             match ask(&connector, &address, &cluster_id, &own).await {
-                Ok(None) => continue,
-                Ok(Some(Ok(()))) => last_refusal = None,
-                Ok(Some(Err(refusal))) => {
+                Ok(Outcome::NotLeader) => continue,
+                Ok(Outcome::Done) => last_refusal = None,
+                Ok(Outcome::Refused(refusal)) => {
                     if last_refusal.replace(refusal.clone()).as_ref() != Some(&refusal) {
                         warn!("this controller cannot join the voters yet: {refusal}");
                     }
@@ -80,23 +80,32 @@ async fn keep_joined(
     }
 }
 
+/// What has come of asking a controller.
+enum Outcome {
+    NotLeader,
+    Done,
+    Refused(String),
+}
+
 /// Takes the next step, if this address is the leader's. Only the leader is believed, because a controller that copies the log passes the
-/// voters of earlier times. The inner error is the leader's refusal.
+/// voters of earlier times.
 async fn ask(
     connector: &SharedConnector,
     address: &str,
     cluster_id: &str,
     own: &Voter,
-) -> Result<Option<Result<(), String>>, ClientError> {
+) -> Result<Outcome, ClientError> {
     let mut connection = NodeConnection::connect(connector, address, "auto-join", DESCRIBE_TIMEOUT).await?;
     let topic = TopicData { topic_name: METADATA_TOPIC.to_owned(), partitions: vec![PartitionData::default()] };
     let described =
         connection.call(DESCRIBE_VERSION, &DescribeQuorumRequest { topics: vec![topic] }, DESCRIBE_TIMEOUT).await?;
     let mut partitions = described.topics.into_iter().flat_map(|topic| topic.partitions);
-    let Some(quorum) = partitions.find(|partition| partition.error_code == ErrorCode::NONE.0) else { return Ok(None) };
+    let Some(quorum) = partitions.find(|partition| partition.error_code == ErrorCode::NONE.0) else {
+        return Ok(Outcome::NotLeader);
+    };
     let cluster_id = Some(cluster_id.to_owned());
     let (error_code, message) = match quorum.current_voters.iter().find(|voter| voter.replica_id == own.id) {
-        Some(voter) if voter.replica_directory_id == own.directory_id => return Ok(Some(Ok(()))),
+        Some(voter) if voter.replica_directory_id == own.directory_id => return Ok(Outcome::Done),
         Some(former) => {
             let voter_directory_id = former.replica_directory_id;
             let request = RemoveRaftVoterRequest { cluster_id, voter_id: own.id, voter_directory_id };
@@ -118,8 +127,8 @@ async fn ask(
         }
     };
     if error_code != ErrorCode::NONE.0 {
-        return Ok(Some(Err(format!("{}: {}", ErrorCode(error_code), message.unwrap_or_default()))));
+        return Ok(Outcome::Refused(format!("{}: {}", ErrorCode(error_code), message.unwrap_or_default())));
     }
     info!("the leader has changed the voters, as controller.quorum.auto.join.enable asks");
-    Ok(Some(Ok(())))
+    Ok(Outcome::Done)
 }

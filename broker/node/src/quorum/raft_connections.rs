@@ -76,17 +76,13 @@ fn failed(target: BrokerId, timeout: Duration) -> impl Fn(ClientError) -> Transp
 impl RaftConnections {
     pub(crate) fn new(
         connector: SharedConnector,
-        node_id: BrokerId,
+        (node_id, directory_id): (BrokerId, Uuid),
+        endpoint: Option<VoterEndpoint>,
         cluster_id: &str,
         voters: &BTreeMap<BrokerId, String>,
     ) -> RaftConnections {
-        let sender = Sender { node_id, cluster_id: cluster_id.to_owned(), directory_id: Uuid::ZERO, endpoint: None };
+        let sender = Sender { node_id, cluster_id: cluster_id.to_owned(), directory_id, endpoint };
         RaftConnections { connector, sender, voters: voters.clone(), idle: Mutex::default() }
-    }
-
-    /// Gives the sender what it needs in a dynamic quorum.
-    pub(crate) fn with_identity(self, directory_id: Uuid, endpoint: Option<VoterEndpoint>) -> RaftConnections {
-        RaftConnections { sender: Sender { directory_id, endpoint, ..self.sender }, ..self }
     }
 
     async fn take(&self, peer: &Peer, purpose: Purpose, timeout: Duration) -> Result<NodeConnection, TransportError> {
@@ -195,7 +191,8 @@ mod tests {
     async fn a_voter_that_was_restarted_or_replaced_is_recognized_by_the_first_request() {
         let network = MemoryNetwork::new(|| Duration::from_millis(1));
         let voters = BTreeMap::from([(2, "10.0.0.2:9093".to_owned())]);
-        let transport = RaftConnections::new(network.connector([10, 0, 0, 1].into()), 1, "cluster", &voters);
+        let transport =
+            RaftConnections::new(network.connector([10, 0, 0, 1].into()), (1, Uuid::ZERO), None, "cluster", &voters);
         for is_kedge in [true, true, false, true] {
             let voter = start_voter(&network, is_kedge);
             let answer =

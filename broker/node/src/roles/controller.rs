@@ -126,15 +126,13 @@ pub(crate) async fn start(
     voters::check_format(config)?;
     // A controller listens at once, because another controller that is refused here assumes that this one is not running.
     let socket = bind(listener, config, common).await?.listen(listener)?;
-    let transport = Arc::new(
-        RaftConnections::new(
-            counted(common.security.to_controllers.clone(), common.metadata_metrics.channel.clone()),
-            config.node_id,
-            cluster_id,
-            &config.controller_quorum_voters,
-        )
-        .with_identity(directory_id, voters::own_endpoint(config)),
-    );
+    let transport = Arc::new(RaftConnections::new(
+        counted(common.security.to_controllers.clone(), common.metadata_metrics.channel.clone()),
+        (config.node_id, directory_id),
+        voters::own_endpoint(config),
+        cluster_id,
+        &config.controller_quorum_voters,
+    ));
     let raft_clock = common.clock.clone();
     let raft_config = RaftNodeConfig {
         write_thread: common.environment.raft_write_thread,

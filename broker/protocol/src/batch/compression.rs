@@ -150,6 +150,8 @@ pub struct SkimmedRecord {
     pub timestamp_ms: i64,
     /// False for a null key.
     pub has_key: bool,
+    /// Its decompressed size, without the field that holds this length.
+    pub size_bytes: usize,
 }
 
 /// Walks the records of a compressed batch in constant memory, checking that every length fits, that there are as many records as
@@ -261,7 +263,7 @@ fn skim_record(input: &mut impl BufRead, length: usize, batch: &BatchView<'_>) -
         TimestampType::LogAppendTime => batch.header.max_timestamp,
         TimestampType::CreateTime => batch.header.base_timestamp.wrapping_add(timestamp_delta),
     };
-    Ok(SkimmedRecord { offset_delta, timestamp_ms, has_key })
+    Ok(SkimmedRecord { offset_delta, timestamp_ms, has_key, size_bytes: length })
 }
 
 /// Reads one record of a stream; `remaining` bytes of it are left.

@@ -12,6 +12,8 @@ use crate::ErrorCode;
 pub struct ProduceLimits {
     /// Topic config `max.message.bytes`: bound on the whole batch, in bytes.
     pub max_message_bytes: usize,
+    /// Topic config `max.decompressed.message.bytes`: bound on each record of a compressed batch, in bytes.
+    pub max_decompressed_message_bytes: usize,
     /// Topic config `segment.bytes`: bound on the whole append, in bytes.
     pub segment_bytes: usize,
     /// Produce v7 or later: older clients may not send zstd.
@@ -32,6 +34,7 @@ impl Default for ProduceLimits {
     fn default() -> ProduceLimits {
         ProduceLimits {
             max_message_bytes: 1_048_588,
+            max_decompressed_message_bytes: usize::MAX,
             segment_bytes: 1 << 30,
             zstd_allowed: true,
             key_required: false,
@@ -199,7 +202,11 @@ fn check_records(batch: &BatchView<'_>, limits: &ProduceLimits) -> Result<i64, P
         _ => {
             let mut fault = Ok(());
             super::skim_compressed(batch, |record| {
-                fault = walk.visit(record.offset_delta, record.timestamp_ms, record.has_key);
+                fault = if record.size_bytes > limits.max_decompressed_message_bytes {
+                    Err(ProduceError::InvalidRecord("a decompressed record exceeds max.decompressed.message.bytes"))
+                } else {
+                    walk.visit(record.offset_delta, record.timestamp_ms, record.has_key)
+                };
                 fault.is_ok()
             })?;
             fault?;

@@ -330,6 +330,25 @@ mod compressed {
     }
 
     #[test]
+    fn the_limit_for_a_decompressed_record_applies_only_to_compressed_batches() {
+        let error = |batch: Vec<u8>, max_decompressed_message_bytes| {
+            let limits = ProduceLimits { max_decompressed_message_bytes, ..Default::default() };
+            validate_produced(&batch.into(), &limits).err().map(|error| error.error_code())
+        };
+        assert_eq!(error(sample().build().to_vec(), 1), None);
+        for (compression, code) in CODECS {
+            let (batch, mut largest) = (compressed(compression, code), 0);
+            skim_compressed(&BatchIter::new(&batch).next().unwrap().unwrap(), |record| {
+                largest = record.size_bytes.max(largest);
+                true
+            })
+            .unwrap();
+            assert_eq!(error(batch.clone(), largest), None, "{compression}");
+            assert_eq!(error(batch, largest - 1), Some(ErrorCode::INVALID_RECORD), "{compression}");
+        }
+    }
+
+    #[test]
     fn produce_refuses_lz4_that_the_java_client_cannot_read_but_a_stored_batch_is_read() {
         let linked = lz4_flex::frame::FrameInfo::new().block_mode(lz4_flex::frame::BlockMode::Linked);
         let mut encoder = lz4_flex::frame::FrameEncoder::with_frame_info(linked, vec![]);

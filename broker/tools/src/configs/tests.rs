@@ -43,7 +43,7 @@ fn wrong_combinations_are_refused_in_kafkas_words() {
         "--describe --user a --topic t",
         "--describe --broker-logger one",
         "--describe --entity-type broker-loggers",
-        "--describe --entity-type client-metrics",
+        "--alter --entity-type client-metrics --add-config interval.ms=100",
     ];
     insta::assert_snapshot!(answers(&lines, action));
 }
@@ -57,6 +57,8 @@ fn entities_are_named_in_either_form() {
     assert_eq!(entity("--entity-type topics"), Entity::EveryTopic);
     assert_eq!(entity("--topic t"), Entity::Topic("t".to_owned()));
     assert_eq!(entity("--entity-type topics --entity-name t"), Entity::Topic("t".to_owned()));
+    assert_eq!(entity("--client-metrics s"), Entity::Subscription("s".to_owned()));
+    assert_eq!(entity("--entity-type client-metrics"), Entity::EverySubscription);
     assert_eq!(entity("--entity-type brokers"), Entity::EveryBroker);
     assert_eq!(entity("--entity-type brokers --entity-default"), Entity::BrokerDefault);
     assert_eq!(entity("--broker-defaults"), Entity::BrokerDefault);

@@ -35,6 +35,9 @@ final class JmxMetrics {
                 beanName("kafka.server", "BrokerTopicMetrics", "FetchMessageConversionsPerSec", ""),
                 name -> meter(JmxMetrics::fetchConversions));
         registry.computeIfAbsent(
+                beanName("kafka.server", "BrokerTopicMetrics", "InvalidMessageCrcRecordsPerSec", ""),
+                name -> meter(JmxMetrics::corruptBatches));
+        registry.computeIfAbsent(
                 beanName("kafka.network", "SocketServer", "ExpiredConnectionsKilledCount", ""),
                 name -> metric(Gauge.class, "value", value -> (double) sum(JmxMetrics::expired)));
         Map.of("Produce", ApiKeys.PRODUCE, "FetchConsumer", ApiKeys.FETCH).forEach((request, api) -> {
@@ -65,6 +68,10 @@ final class JmxMetrics {
 
     private static long uncleanElections(Node node) throws IOException {
         return node.metrics.find("kafka_controller_controllerstats_uncleanleaderelections_total").orElse(0L);
+    }
+
+    private static long corruptBatches(Node node) throws IOException {
+        return node.metrics.find("kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total").orElse(0L);
     }
 
     private static long fetchConversions(Node node) throws IOException {

@@ -56,6 +56,7 @@ const OTHER: &[Case] = &[
     pipelined::NEAR,
     pipelined::APART,
     transactions::CASE,
+    transactions::CPU,
     coordinator::CASE,
     streams::CASE,
     topics::CASE,

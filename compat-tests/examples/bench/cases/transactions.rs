@@ -1,22 +1,29 @@
-//! How many transactions one producer commits in a second on three nodes, and how long the slow ones take.
+//! How many transactions one producer commits in a second on three nodes, how long the slow ones take, and what they cost the nodes.
 
 use kedge_harness::{
     SOON,
     benchmark::{Figure, System},
     combined_configs,
     load::client_source,
+    node::Node,
     partitions::Topics,
     topics::wait_for_full_isr,
 };
 use kedge_real_parts::{ClassPath, JavaProgram, KafkaConfig, Properties};
 
 use super::{Case, Measure, Subject, Turn};
+use crate::nodes::cpu_seconds_of_each;
 
 pub(crate) const CASE: Case =
     Case { name: "transactions", rounds: 3, systems: System::ALL, measure: Measure::Warm(begin) };
+pub(crate) const CPU: Case =
+    Case { name: "transaction-cpu", rounds: 3, systems: System::WITHOUT_APACHE_3, measure: Measure::Warm(begin_cpu) };
 
 /// Of each size, in a turn.
 const COUNT: usize = 200;
+/// The same for [`CPU`], and its sizes.
+const CPU_COUNT: usize = 800;
+const CPU_SIZES: [usize; 2] = [10, 100];
 /// Records in a transaction, and the words for its two figures.
 const SIZES: [(&str, &str, &str); 3] = [
     ("1", "transactions of 1 record per second", "the same: p99, ms"),
@@ -34,14 +41,38 @@ pub(super) fn three_nodes(subject: &Subject) -> Vec<KafkaConfig> {
     combined_configs(&subject.site, &properties)
 }
 
-fn begin(subject: Subject) -> Turn {
-    let nodes = subject.start(three_nodes(&subject));
+/// The nodes, their topic, and the producer.
+fn start(subject: &Subject) -> (Vec<Node>, String, JavaProgram) {
+    let nodes = subject.start(three_nodes(subject));
     let topics = Topics::new(1, 3);
     topics.create(&nodes[0].bootstrap(), 3);
     wait_for_full_isr(&nodes[0].bootstrap(), &topics.names[0], SOON);
     let program = JavaProgram::compile(&subject.site, &client_source("Transactions.java")).unwrap();
+    (nodes, topics.names[0].clone(), program)
+}
+
+fn begin_cpu(subject: Subject) -> Turn {
+    let (mut nodes, topic, program) = start(&subject);
+    subject.warmed(move |subject| {
+        let count = subject.part_of(CPU_COUNT);
+        let measure = |size: usize| {
+            let args = [nodes[0].bootstrap(), topic.clone(), count.to_string(), size.to_string()];
+            let work = || drop(program.run(ClassPath::Kafka4_4_0, args, 5 * SOON).unwrap().success().unwrap());
+            let seconds: f64 = cpu_seconds_of_each(&mut nodes, work).iter().sum();
+            // The producer begins with another quarter.
+            Figure::less(
+                format!("a transaction of {size} records, µs of CPU"),
+                seconds * 1e6 / (count + count / 4) as f64,
+            )
+        };
+        CPU_SIZES.map(measure).into()
+    })
+}
+
+fn begin(subject: Subject) -> Turn {
+    let (nodes, topic, program) = start(&subject);
     let turn = move || {
-        let args = [nodes[0].bootstrap(), topics.names[0].clone(), subject.part_of(COUNT).to_string()];
+        let args = [nodes[0].bootstrap(), topic.clone(), subject.part_of(COUNT).to_string()];
         let args = args.into_iter().chain(SIZES.map(|(size, ..)| size.to_owned()));
         // An older client would keep Apache Kafka 4 from using its faster transaction protocol (KIP-890).
         let printed = program.run(ClassPath::Kafka4_4_0, args, 5 * SOON).unwrap().success().unwrap();

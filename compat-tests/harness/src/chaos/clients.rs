@@ -18,6 +18,7 @@ use super::{
     nodes::Nodes,
     scenario::{LaterStep, Route},
     security::Secrets,
+    server::APACHE_4,
 };
 use crate::{
     SOON,
@@ -101,7 +102,10 @@ impl Clients {
             if matches!(nodes.scenario.later_step, LaterStep::Handover | LaterStep::DynamicVoters) { "2" } else { "3" },
         ];
         let program = JavaProgram::compile(site, &client_source("Chaos.java")).unwrap();
-        let command = host.command(program.command(ClassPath::Kafka3_9_2, arguments).unwrap());
+        // Only the newer producer uses `transaction.version` 2.
+        let has_kafka_4 = nodes.servers.iter().any(|server| server.setup.program == APACHE_4);
+        let library = if has_kafka_4 { ClassPath::Kafka4_4_0 } else { ClassPath::Kafka3_9_2 };
+        let command = host.command(program.command(library, arguments).unwrap());
         let (process, commands) = ManagedProcess::spawn_with_input(site, "clients", command).unwrap();
 
         let mut clients = Clients {

@@ -100,7 +100,7 @@ pub fn run(site: &TestSite, schedule: &Schedule, plant: Option<Plant>) -> Result
     let summary = network.host(CLIENTS).run(|| match Nodes::start(site, &network, schedule) {
         Ok(nodes) => {
             let clients = Clients::start(&nodes, schedule.seed, clients::segment_time(schedule.duration), plant);
-            Run::new(nodes, clients, State::first(&schedule.scenario)).carry_out(schedule, plant)
+            Run::new(nodes, clients, schedule.first_state).carry_out(schedule, plant)
         }
         Err(anomalies) => Summary { anomalies, ..Summary::default() },
     });

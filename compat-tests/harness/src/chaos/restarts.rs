@@ -6,19 +6,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use kedge_real_parts::ClassPath;
-
 use super::{
     Checked, Run,
     checks::Anomaly,
     inspect, not_recovered, poll,
     scenario::Mistake,
-    schedule::{Restart, Setup as Planned, State},
-    server::{Program, Server, Setup},
+    schedule::{Node, Restart, Setup as Planned, State},
+    server::{APACHE_4, Program, Server, Setup},
 };
 use crate::SOON;
 
-const APACHE_4: Program = Program::Apache(ClassPath::Kafka4_4_0);
 /// Enough for an election, and for the session of a node that has not left by itself.
 const OUTAGE_LIMIT: Duration = Duration::from_secs(15);
 const NOT_SAFE: i32 = 3;
@@ -38,6 +35,8 @@ impl Run<'_> {
                     self.restart_safely(id, setup)
                 })
             }
+            Restart::OnKedge(nodes) => self.change_program(nodes, Program::Kedge),
+            Restart::OnApache4(nodes) => self.change_program(nodes, APACHE_4),
             Restart::NewRelease => self.upgrade(),
             Restart::Voter(Planned::Apache4) => {
                 let id = self.moved_voter("role", "released")?;
@@ -57,6 +56,16 @@ impl Run<'_> {
             }
             Restart::ApprovedVoters => self.restart_approved_voters(),
         }
+    }
+
+    fn change_program(&mut self, nodes: &[Node], program: Program) -> Checked<()> {
+        let roles = self.nodes.assign_roles(self.state);
+        self.say(&format!("  {roles}"));
+        nodes.iter().try_for_each(|node| {
+            let server = self.nodes.server_of(*node);
+            let (id, setup) = (server.id, Setup { program, ..server.setup.clone() });
+            self.restart_safely(id, setup)
+        })
     }
 
     fn broker_setup(&mut self, id: i32, planned: Planned) -> Checked<Setup> {

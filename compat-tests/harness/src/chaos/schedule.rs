@@ -116,6 +116,10 @@ pub enum Restart {
     Brokers(Setup, Vec<Node>),
     /// The released voter, or the only one, gets this setup.
     Voter(Setup),
+    /// These nodes keep their files and get Kedge, in this order.
+    OnKedge(Vec<Node>),
+    /// The same with Apache Kafka 4.4.
+    OnApache4(Vec<Node>),
     /// The nodes that run the last release get the binary under test.
     NewRelease,
     /// Nothing changes, and a voter whose restart is refused is left alone.
@@ -166,7 +170,7 @@ pub enum State {
     Stopped,
     /// In KRaft mode, after an offline conversion.
     Converted,
-    /// Created in KRaft mode. Only fixed schedules have this state.
+    /// Created in KRaft mode, and led by Kedge.
     KRaft,
     /// A voter is released, and still runs Kedge.
     Released,
@@ -174,7 +178,7 @@ pub enum State {
     ApacheFollows,
     /// One voter runs Apache Kafka and leads, and the others are passive.
     ApacheLeads,
-    /// The only voter runs Apache Kafka.
+    /// Every voter runs Apache Kafka.
     ApacheAlone,
 }
 
@@ -216,6 +220,8 @@ pub struct Schedule {
     pub duration: Duration,
     /// See [`Self::with_data_loss`].
     pub favors_data_loss: bool,
+    /// The state before the first task.
+    pub first_state: State,
     /// In their order.
     pub tasks: Vec<Task>,
 }
@@ -239,7 +245,26 @@ impl Schedule {
         let n_needed = needed.iter().filter(|task| matches!(task.activity, Activity::Round(_))).count();
         let n_wanted = (duration.as_secs() / ROUND_TIME.as_secs()) as usize;
         let tasks = if n_wanted > n_needed { tasks(n_wanted - n_needed) } else { needed };
-        Schedule { scenario, seed, duration, favors_data_loss, tasks }
+        Schedule { scenario, seed, duration, favors_data_loss, first_state: State::first(&scenario), tasks }
+    }
+
+    /// Apache Kafka 4.4 creates a secured cluster with a dynamic quorum. Node by node, it becomes Kedge, and Apache Kafka again.
+    pub fn round_trip(seed: u64) -> Schedule {
+        // The workload of this route avoids the faults of Apache Kafka's brokers, and that of this later step those of its controllers.
+        let scenario = Scenario {
+            route: scenario::Route::ApacheBrokers,
+            later_step: scenario::LaterStep::DynamicVoters,
+            brokers: 3,
+            log_dirs: 2,
+            racks: false,
+            chroot: false,
+            zookeeper_servers: 0,
+            security: scenario::Security::Scram,
+            faults: scenario::Faults::Random,
+            mistake: Mistake::Interrupted,
+        };
+        let (first_state, tasks) = (State::ApacheAlone, tasks::of_round_trip(scenario, seed));
+        Schedule { scenario, seed, duration: Duration::ZERO, favors_data_loss: false, first_state, tasks }
     }
 }
 
@@ -367,6 +392,8 @@ impl fmt::Display for Activity {
                 write!(f, "restart {} with the setup {setup:?}", list(brokers))
             }
             Activity::Restart(Restart::Voter(setup)) => write!(f, "restart a voter with the setup {setup:?}"),
+            Activity::Restart(Restart::OnKedge(nodes)) => write!(f, "restart {} on Kedge", list(nodes)),
+            Activity::Restart(Restart::OnApache4(nodes)) => write!(f, "restart {} on Apache Kafka 4", list(nodes)),
             Activity::Restart(Restart::NewRelease) => write!(f, "upgrade the Kedge nodes"),
             Activity::Restart(Restart::ApprovedVoters) => write!(f, "restart each voter that safe-to-restart approves"),
             Activity::RotateController => write!(f, "make each node the active controller"),
@@ -385,7 +412,10 @@ impl fmt::Display for Activity {
 
 impl fmt::Display for Schedule {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "--seed={} {}", self.seed, self.scenario)?;
+        match self.first_state {
+            State::ApacheAlone => writeln!(f, "--seed={} --round-trip", self.seed)?,
+            _ => writeln!(f, "--seed={} {}", self.seed, self.scenario)?,
+        }
         writeln!(f, "At the start of a task, the node A of each role is its active controller or leader.")?;
         for (number, Task { activity, state, spare }) in (1..).zip(&self.tasks) {
             let limit = spare.map(|it| format!(" (spare, until {} s)", it.until.as_secs())).unwrap_or_default();

@@ -28,6 +28,8 @@ const RESERVE_SHARE: f64 = 0.1;
 const METADATA_LOGS: [&str; 2] = ["__cluster_metadata", "__kedge_voter"];
 const LOST_LOG_DIR: &str = "lost-metadata";
 
+pub(super) const APACHE_4: Program = Program::Apache(ClassPath::Kafka4_4_0);
+
 /// What a node runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Program {

@@ -1,5 +1,7 @@
 //! Configures and starts the cluster of a scenario.
 
+mod apache_4;
+
 use std::path::PathBuf;
 
 use kedge_real_parts::{ClassPath, KafkaConfig, Properties, TestSite, ZooKeeperEnsemble, ZooKeeperVersion};
@@ -9,7 +11,7 @@ use super::{
     commands::{Commands, NodeFiles},
     nodes::Nodes,
     scenario::{self, Faults, LaterStep, Scenario},
-    schedule::Schedule,
+    schedule::{Schedule, State},
     security::{MECHANISM, Secrets, USERS, password},
     server::{Program, Server, Setup},
 };
@@ -52,6 +54,9 @@ pub(super) fn settings(scenario: &Scenario) -> Properties {
 impl<'a> Nodes<'a> {
     /// Starts ZooKeeper, the brokers in ZooKeeper mode, and the separate controllers if the route has any. It has to run on the clients' host.
     pub(super) fn start(site: &TestSite, network: &'a Network, schedule: &Schedule) -> Checked<Nodes<'a>> {
+        if schedule.first_state == State::ApacheAlone {
+            return Nodes::start_on_apache_4(site, network, schedule);
+        }
         let scenario = schedule.scenario;
         let secrets = Secrets::create(site, scenario.security, &network.addresses());
         let zookeeper = start_zookeeper(site, network, &scenario, secrets.as_ref());
@@ -107,8 +112,12 @@ impl<'a> Nodes<'a> {
         }
         self.brokers_mut().for_each(Server::start);
         self.brokers_mut().try_for_each(Server::wait_until_started)?;
+        self.commands.cluster_id = cluster_id_of(&self.bootstrap());
+        self.authorize_workload()
+    }
+
+    fn authorize_workload(&self) -> Checked<()> {
         let bootstrap = self.bootstrap();
-        self.commands.cluster_id = cluster_id_of(&bootstrap);
         if let Some(principal) = self.secrets.as_ref().map(Secrets::workload_principal) {
             let permissions = "--operation All --cluster --topic * --group * --transactional-id *";
             self.commands.must_succeed(&format!(

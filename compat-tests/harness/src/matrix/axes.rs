@@ -10,7 +10,7 @@ pub const ZOOKEEPERS: [&str; 6] = ["3.4.14", "3.5.10", "3.6.4", "3.7.2", "3.8.6"
 pub const PEERS: [&str; 8] = ["0.11.0.3", "1.1.1", "2.0.0", "2.4.1", "2.8.2", "3.3.2", "3.6.2", "3.9.2"];
 /// Apache Kafka as a broker and as a controller in a handover.
 pub const SUCCESSORS: [&str; 2] = ["4.0.2", "4.4.0"];
-/// The tour that passes the phases of a handover in reverse, on a dynamic quorum that Apache Kafka has created.
+/// The tour on which a secured cluster with a dynamic quorum, created by Apache Kafka, becomes Kedge and Apache Kafka again.
 pub const TAKE_TOUR: &str = "take-4.4.0";
 /// The oldest Apache Kafka that can stay on the brokers during a migration.
 pub const OLDEST_KEPT_BROKER: &str = "3.7.1";

@@ -22,14 +22,12 @@ use super::{
 use crate::{
     Kedge, SOON,
     builder::{ClusterBuilder, Route},
-    cluster::{
-        Cluster, Mode, Shape, broker_properties, controller_properties, wait_for_controller,
-        wait_until_brokers_know_each_other, with_all,
-    },
+    cluster::{Cluster, Mode, Shape, wait_for_controller, wait_until_brokers_know_each_other},
     dynamic_quorum,
-    handover::Handover,
+    handover::{Handover, secured_configs},
     migration::{MigrationCluster, without_migration_settings},
     node::Node,
+    secured::{Credentials, Login},
     topics::{all_in_sync, wait_for_preferred_leaders},
     wait_for,
 };
@@ -272,26 +270,29 @@ impl Walk<'_> {
     }
 
     fn through_the_take(&mut self, site: &TestSite) {
-        let controllers = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
-        let of_controllers = controller_properties().merged(&properties());
-        let mut configs = Vec::from_iter(controllers.into_iter().map(|it| with_all(it, &of_controllers)));
-        let settings = broker_properties(2).merged(&properties());
-        configs.extend([1, 2].map(|id| with_all(KafkaConfig::kraft_broker(site, id, "").unwrap(), &settings)));
-        let nodes = dynamic_quorum::create_on_apache_kafka(site, configs);
+        let credentials = Credentials::new(site);
+        let nodes = dynamic_quorum::create_on_apache_kafka(site, secured_configs(site, &credentials, &properties()));
         let mut handover = Handover::of_nodes(site, nodes, TEST_CLUSTER_ID, self.peer().unwrap());
+        handover.login = Some(credentials.client_file(Login::Password("PLAIN", "node", "hare")));
         let guests = &mut self.arrive(site, &handover.bootstrap());
         let voters = handover.followers_first("apache-kafka");
-        for id in [2, voters[0], voters[1]] {
+        for id in [1, 2, voters[0], voters[1]] {
             handover.replace_with_kedge(id);
             handover.wait_until_led_by("apache-kafka");
+            all_in_sync(&handover.bootstrap());
         }
-        all_in_sync(&handover.bootstrap());
-        self.visit(guests, Phase::ApacheController);
         handover.change_leader("take");
         self.visit(guests, Phase::TakenBack);
         handover.replace_with_kedge(voters[2]);
         handover.wait_until_led_by("kedge");
+        handover.replace_with_apache(1);
+        all_in_sync(&handover.bootstrap());
         self.visit(guests, Phase::ApacheBroker);
+        handover.hand_quorum_over();
+        handover.replace_with_apache(2);
+        all_in_sync(&handover.bootstrap());
+        handover.replace_passive_voters();
+        self.visit(guests, Phase::ApacheController);
     }
 
     /// Only the newest Apache Kafka supports the levels that Kedge gives a new cluster.

@@ -33,6 +33,18 @@ runs! {
     offline: run_31 run_32 run_33 run_34 run_35 run_36;
 }
 
+/// The module's name makes it a part of the group of runs with Apache Kafka brokers.
+mod round_trip {
+    mod apache_brokers {
+        use super::super::*;
+
+        #[test]
+        fn run_01() {
+            assert_schedule_passes("chaos-round-trip", &Schedule::round_trip(1));
+        }
+    }
+}
+
 /// Two scenarios of the set, with rounds in which a broker loses records.
 mod data_loss {
     use std::time::Duration;

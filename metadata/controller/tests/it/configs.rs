@@ -254,8 +254,7 @@ const SESSION: &str = "consumer.session.timeout.ms";
 const HEARTBEAT: &str = "consumer.heartbeat.interval.ms";
 
 fn alter_group(cluster: &mut Cluster, group_id: &str, change: ConfigChange) -> Result<(), ErrorCode> {
-    let mut decision = alter(cluster, "group", resource(ConfigResourceType::Group, group_id), vec![change]);
-    decision.response.remove(0).result.map_err(|error| error.error_code)
+    outcome(cluster, resource(ConfigResourceType::Group, group_id), change)
 }
 
 fn set_group_version(cluster: &mut Cluster, feature_level: i16) -> Result<(), String> {
@@ -275,6 +274,7 @@ fn group_configs_are_validated_against_the_controllers_bounds() {
         set(SESSION, "long"),
         set(HEARTBEAT, "4999"),
         set(HEARTBEAT, "15001"),
+        set("consumer.assignment.interval.ms", "15001"),
         set("retention.ms", "1"),
         change(ConfigOperation::Append, SESSION, "50000"),
     ] {
@@ -311,6 +311,69 @@ fn group_configs_exist_only_at_group_version_1() {
     assert_eq!(set_session(&mut cluster), Err(ErrorCode::INVALID_REQUEST));
     assert_eq!(alter_group(&mut cluster, "g", delete(SESSION)), Ok(()));
     assert!(cluster.image.configs.by_resource.is_empty());
+}
+
+fn outcome(cluster: &mut Cluster, resource: ConfigResource, change: ConfigChange) -> Result<(), ErrorCode> {
+    alter(cluster, "change", resource, vec![change]).response.remove(0).result.map_err(|error| error.error_code)
+}
+
+#[test]
+fn client_metrics_configs_are_validated_and_never_stored_in_zookeeper() {
+    let subscription = |name| resource(ConfigResourceType::ClientMetrics, name);
+    let mut cluster = cluster();
+    for (change, expected) in [
+        (set("interval.ms", "100"), Ok(())),
+        (set("interval.ms", "99"), Err(ErrorCode::INVALID_REQUEST)),
+        (set("interval.ms", "soon"), Err(ErrorCode::INVALID_CONFIG)),
+        (set("retention.ms", "1"), Err(ErrorCode::INVALID_REQUEST)),
+        (set("match", "client_id=app-.*, client_software_name=java"), Ok(())),
+        (set("match", "client_id=("), Err(ErrorCode::INVALID_CONFIG)),
+        (set("match", "client_id=a=b"), Err(ErrorCode::INVALID_CONFIG)),
+        (set("match", "client_id=[z-a]"), Err(ErrorCode::INVALID_CONFIG)),
+        (set("match", "host=a"), Err(ErrorCode::INVALID_CONFIG)),
+        (change(ConfigOperation::Append, "metrics", "org.apache.kafka.producer."), Ok(())),
+    ] {
+        assert_eq!(outcome(&mut cluster, subscription("s"), change.clone()), expected, "{change:?}");
+    }
+    assert_eq!(cluster.image.configs.by_resource[&subscription("s")].len(), 3);
+    assert_eq!(outcome(&mut cluster, subscription(""), set("metrics", "*")), Err(ErrorCode::INVALID_REQUEST));
+
+    cluster.image.features.zk_migration_state = ZkMigrationState::Migration;
+    for cluster in [&mut cluster, &mut Cluster::zookeeper()] {
+        assert_eq!(outcome(cluster, subscription("s"), set("metrics", "*")), Err(ErrorCode::INVALID_REQUEST));
+        assert_eq!(outcome(cluster, subscription("s"), delete("metrics")), Ok(()));
+    }
+}
+
+#[test]
+fn the_topic_configs_of_kafka_4_need_its_metadata_version() {
+    for (version, expected) in
+        [(MetadataVersion::KAFKA_3_9, Err(ErrorCode::INVALID_CONFIG)), (MetadataVersion::LATEST, Ok(()))]
+    {
+        let mut cluster = cluster();
+        cluster.image.features.metadata_version = Some(version);
+        for name in ["internal.segment.bytes", "max.decompressed.message.bytes"] {
+            assert_eq!(outcome(&mut cluster, topic("t"), set(name, "1000")), expected, "{name}");
+            assert_eq!(outcome(&mut cluster, topic("t"), delete(name)), Ok(()), "{name}");
+        }
+    }
+}
+
+#[test]
+fn a_topic_config_of_kafka_4_blocks_the_downgrade_to_kafka_3() {
+    let mut cluster = cluster();
+    cluster.image.features.metadata_version = MetadataVersion::from_level(22);
+    let downgrade = |cluster: &mut Cluster| {
+        let upgrade_type = Some(UpgradeType::SafeDowngrade);
+        let updates = [FeatureUpdate { feature: "metadata.version".to_owned(), feature_level: 21, upgrade_type }];
+        let mut decision =
+            cluster.quietly(|context, _| update_features(context, &static_quorum(&[0]), &updates, false));
+        decision.response.remove(0).map_err(|error| error.to_string())
+    };
+    outcome(&mut cluster, topic("u"), set("internal.segment.bytes", "1000")).unwrap();
+    assert!(downgrade(&mut cluster).unwrap_err().contains("delete internal.segment.bytes of topic u first"));
+    outcome(&mut cluster, topic("u"), delete("internal.segment.bytes")).unwrap();
+    assert_eq!(downgrade(&mut cluster), Ok(()));
 }
 
 /// Topic `t` was tiered when the cluster was migrated, and the broker runs Apache Kafka.

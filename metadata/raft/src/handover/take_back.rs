@@ -94,8 +94,8 @@ impl TakeBack {
                 continue;
             }
             let reports = self.survey().await;
-            match take_back::decide(config.node_id, &reports) {
-                Ok(Action::Convert { .. }) if !self.may_convert(&reports) => {}
+            let is_voter = config.is_voter(self.mode().dynamic_voters().as_ref());
+            match take_back::decide(config.node_id, is_voter, &reports) {
                 Ok(Action::Convert { generation }) => {
                     tracing::warn!(
                         generation,
@@ -113,14 +113,6 @@ impl TakeBack {
                 Err(wait) => warn_of(wait, &mut warned),
             }
         }
-    }
-
-    /// A controller that does not know itself to be a voter takes part too, because it may have been added in a record that it lacks. It
-    /// only joins a take that a voter has begun. Alone, it would move to an epoch that no leader has, and could not raise the quorum's.
-    fn may_convert(&self, reports: &BTreeMap<i32, Result<Report, NotCounted>>) -> bool {
-        let config = &self.environment.config;
-        let mut others = reports.iter().filter(|(id, _)| **id != config.node_id).flat_map(|(_, report)| report);
-        config.is_voter(self.mode().dynamic_voters().as_ref()) || others.any(|report| report.status.is_converted())
     }
 
     /// Asks the other voters at once. This voter's own report comes last, because a leader may have been elected meanwhile.

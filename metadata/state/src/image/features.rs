@@ -58,6 +58,11 @@ impl FeaturesImage {
         self.metadata_version.unwrap_or(MetadataVersion::KAFKA_3_9)
     }
 
+    /// Whether `metadata.version` is above that of Kafka 3.9. Where the two releases behave differently, such a cluster follows Kafka 4.
+    pub fn follows_kafka_4(&self) -> bool {
+        self.metadata_version_or_default() > MetadataVersion::KAFKA_3_9
+    }
+
     /// The finalized level of a feature other than `metadata.version`.
     pub fn level(&self, feature: &str) -> i16 {
         self.finalized_levels.get(feature).copied().unwrap_or(0)
@@ -70,7 +75,7 @@ impl FeaturesImage {
 
     /// The finalized levels that Apache Kafka 3.9 and ZooKeeper mode do not have, as `NAME=LEVEL`.
     pub fn levels_of_kafka_4(&self) -> Vec<String> {
-        let version = self.metadata_version.filter(|version| *version > MetadataVersion::KAFKA_3_9);
+        let version = self.metadata_version.filter(|_| self.follows_kafka_4());
         let version = version.map(|version| format!("metadata.version={}", version.feature_level()));
         version.into_iter().chain(self.finalized_levels.iter().map(|(name, level)| format!("{name}={level}"))).collect()
     }

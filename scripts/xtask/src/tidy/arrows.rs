@@ -286,6 +286,7 @@ const PURE_BLOCKS: &[&str] = &[
     "crc32c",
     "crc32fast",
     "twox-hash",
+    "fancy-regex",
     "imbl",
     "ipnet",
     "serde",

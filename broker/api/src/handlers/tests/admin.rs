@@ -56,7 +56,11 @@ async fn a_group_config_is_set_and_described_with_its_source() {
         described.results[0].configs.iter().map(|it| (it.name.as_str(), it.value.as_deref(), it.config_source));
     assert_eq!(
         configs.collect::<Vec<_>>(),
-        [("consumer.heartbeat.interval.ms", Some("5000"), 5), ("consumer.session.timeout.ms", Some("50000"), 8)]
+        [
+            ("consumer.assignment.interval.ms", Some("1000"), 5),
+            ("consumer.heartbeat.interval.ms", Some("5000"), 5),
+            ("consumer.session.timeout.ms", Some("50000"), 8)
+        ]
     );
     let refused = TestNode::start(Dialect::ZOOKEEPER).await.ask(4, &describe).await.unwrap();
     assert_eq!(ErrorCode(refused.results[0].error_code), ErrorCode::INVALID_REQUEST);

@@ -90,10 +90,11 @@ async fn the_other_resources_of_a_request_reach_the_controller() {
 async fn config_resources_are_listed_by_type() {
     let node = TestNode::kraft().await;
     let group = resource(GROUP, "g", &[(Set, "consumer.session.timeout.ms", "50000")]);
-    assert_eq!(alter(&node.apis, vec![group]).await, [ErrorCode::NONE]);
+    let subscription = resource(16, "s", &[(Set, "interval.ms", "1000")]);
+    assert_eq!(alter(&node.apis, vec![group, subscription]).await, [ErrorCode::NONE; 2]);
     for (api_version, resource_types, error, expected) in [
-        (0, vec![], ErrorCode::NONE, ""),
-        (1, vec![], ErrorCode::NONE, "32:g 8:1 8:2 8:3 4:1 4:2 4:3 2:orders"),
+        (0, vec![], ErrorCode::NONE, "16:s"),
+        (1, vec![], ErrorCode::NONE, "32:g 16:s 8:1 8:2 8:3 4:1 4:2 4:3 2:orders"),
         (1, vec![TOPIC, TOPIC], ErrorCode::NONE, "2:orders"),
         (1, vec![TOPIC, 0], ErrorCode::UNSUPPORTED_VERSION, ""),
     ] {

@@ -85,6 +85,8 @@ impl Group {
             return Err(ErrorCode::GROUP_MAX_SIZE_REACHED.into());
         }
         let (mut group, topics) = (ConsumerGroup::new(&self.group_id), beat.topics);
+        let first_epoch = i32::from(turn.settings.consumer.follows_kafka_4);
+        (group.epoch, group.assignment_epoch) = (first_epoch, first_epoch);
         // If two members claim a partition during a rebalance, the one to which it was assigned wins over one that only
         // reports to own it.
         let mut members: Vec<(&String, &Member)> = self.members.iter().collect();
@@ -224,6 +226,8 @@ impl ConsumerGroup {
         }
         let is_changed = self.update(&member_id, metadata);
         self.refresh(now_ms, &topics, is_changed);
+        // Never deferred, because a classic member would have to join once more.
+        self.assign(now_ms);
         self.reconcile(&member_id, Some(&owned));
         let member = self.member(&member_id);
         member.heard_of(now_ms, settings);

@@ -163,6 +163,9 @@ impl ConsumerGroup {
         }
         let is_changed = self.update(member_id, metadata) | self.update_matches(beat.matched);
         self.refresh(now_ms, beat.topics, is_changed);
+        if !self.may_defer_assignment(member_id, now_ms, &settings) {
+            self.assign(now_ms);
+        }
         self.reconcile(member_id, owned.as_ref());
 
         let member = self.member(member_id);

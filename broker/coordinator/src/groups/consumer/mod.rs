@@ -55,6 +55,10 @@ pub struct ConsumerSettings {
     pub session_timeout_ms: i32,
     /// How often it is told to speak.
     pub heartbeat_interval_ms: i32,
+    /// The shortest time between two assignments. Without it, n members that join together would cost n assignments of the whole group.
+    pub assignment_interval_ms: i32,
+    /// As in Kafka 4, a new group begins in epoch 1, and the assignment interval applies.
+    pub follows_kafka_4: bool,
     /// Members of one group.
     pub max_size: usize,
     /// A classic group with members becomes one of these when such a member joins.
@@ -70,6 +74,7 @@ impl ConsumerSettings {
         ConsumerSettings {
             session_timeout_ms: number("consumer.session.timeout.ms").unwrap_or(self.session_timeout_ms),
             heartbeat_interval_ms: number("consumer.heartbeat.interval.ms").unwrap_or(self.heartbeat_interval_ms),
+            assignment_interval_ms: number("consumer.assignment.interval.ms").unwrap_or(self.assignment_interval_ms),
             ..self
         }
     }
@@ -97,7 +102,7 @@ pub struct Holding {
     previous_epoch: i32,
     progress: Progress,
     /// What it was told to give up: nobody else's until it has.
-    revoking: Partitions,
+    pub revoking: Partitions,
 }
 
 /// A member, of either protocol.
@@ -181,6 +186,8 @@ pub struct ConsumerGroup {
     pub epoch: i32,
     /// The epoch for which the members' targets were made.
     pub assignment_epoch: i32,
+    /// When this coordinator has last computed the targets.
+    assigned_at_ms: Option<i64>,
     /// By id.
     pub members: BTreeMap<String, ConsumerMember>,
     /// The subscribed topics that exist, as of the epoch: name and number of partitions.

@@ -8,7 +8,7 @@ use kedge_protocol::{
 };
 
 use super::{
-    Assignor, ConsumerGroup, ConsumerMember,
+    Assignor, ConsumerGroup, ConsumerMember, ConsumerSettings,
     assignors::{Candidate, Subscription},
     heartbeat::{Beat, JOIN_EPOCH},
     records::Key,
@@ -154,7 +154,7 @@ impl ConsumerGroup {
         (kinds, of_members)
     }
 
-    /// Begins an epoch if `is_changed` or the subscribed topics are, and sees to it that the epoch has its targets.
+    /// Begins an epoch if `is_changed` or the subscribed topics are.
     pub(super) fn refresh(&mut self, now_ms: i64, topics: &TopicsImage, mut is_changed: bool) {
         if self.subscribed.is_none() {
             let names = self.kinds().0.into_iter().flat_map(|member| self.names_of(member));
@@ -175,9 +175,21 @@ impl ConsumerGroup {
             self.topics = found;
             self.store(Key::Topics);
         }
-        if self.epoch > self.assignment_epoch {
-            self.assign();
+    }
+
+    /// Whether a member's heartbeat may leave the group's epoch without its targets, because the last assignment is recent. A sole
+    /// member never waits, nor one that has to give up a topic that it no longer subscribes to.
+    pub(super) fn may_defer_assignment(&self, member_id: &str, now_ms: i64, settings: &ConsumerSettings) -> bool {
+        let is_recent = |assigned_at_ms| now_ms < assigned_at_ms + i64::from(settings.assignment_interval_ms);
+        if !(settings.follows_kafka_4 && self.members.len() > 1 && self.assigned_at_ms.is_some_and(is_recent)) {
+            return false;
         }
+        let member = &self.members[member_id];
+        let names: BTreeSet<&String> = self.names_of(member).collect();
+        member
+            .target
+            .iter()
+            .all(|(topic_id, _)| self.topics.get(topic_id).is_some_and(|(name, _)| names.contains(name)))
     }
 
     /// The one that most members ask for.
@@ -188,7 +200,11 @@ impl ConsumerGroup {
         if votes(Assignor::Range) > votes(Assignor::Uniform) { Assignor::Range } else { Assignor::Uniform }
     }
 
-    fn assign(&mut self) {
+    /// Computes the targets of the group's epoch, unless it has them.
+    pub(super) fn assign(&mut self, now_ms: i64) {
+        if self.assignment_epoch >= self.epoch {
+            return;
+        }
         let sizes: BTreeMap<&String, (Uuid, i32)> =
             self.topics.iter().map(|(topic_id, (name, count))| (name, (*topic_id, *count))).collect();
         let (kinds, kind_of) = self.kinds();
@@ -204,7 +220,7 @@ impl ConsumerGroup {
             self.member(&member_id).target = target;
             self.store(Key::Target(&member_id));
         }
-        self.assignment_epoch = self.epoch;
+        (self.assignment_epoch, self.assigned_at_ms) = (self.epoch, Some(now_ms));
         self.store(Key::AssignmentEpoch);
     }
 }

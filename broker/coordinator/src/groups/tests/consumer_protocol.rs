@@ -51,6 +51,7 @@ struct Client {
 
 struct World {
     core: Core,
+    settings: Settings,
     now_ms: i64,
     topics: TopicsImage,
     count: i32,
@@ -70,9 +71,14 @@ fn topics(count: i32) -> TopicsImage {
 
 impl World {
     fn new() -> World {
+        World::following_kafka_4(false)
+    }
+
+    fn following_kafka_4(follows_kafka_4: bool) -> World {
         let (clients, names_count, writes, log) = Default::default();
-        let core = Core::new(settings());
-        World { core, now_ms: 0, topics: topics(6), count: 6, clients, names_count, writes, log, loses_answers: false }
+        let settings = Settings { consumer: ConsumerSettings { follows_kafka_4, ..settings().consumer }, ..settings() };
+        let (core, topics) = (Core::new(settings.clone()), topics(6));
+        World { core, settings, now_ms: 0, topics, count: 6, clients, names_count, writes, log, loses_answers: false }
     }
 
     fn name(&mut self) -> String {
@@ -221,7 +227,7 @@ impl World {
         }
         let mut loader = Loader::default();
         assert_eq!(loader.load(&batch.build()), Vec::<String>::new());
-        Core::with_groups(settings(), loader.finish(), self.now_ms)
+        Core::with_groups(self.settings.clone(), loader.finish(), self.now_ms)
     }
 
     fn change_coordinator(&mut self, is_compacted: bool) {
@@ -275,7 +281,7 @@ fn no_partition_is_read_by_two_and_each_finds_its_reader() {
     let mut changes_count = 0;
     let step = if std::env::var_os("KEDGE_LONG").is_some() { 1 } else { 5 };
     for seed in (0..400).step_by(step) {
-        let (mut world, mut random) = (World::new(), seeded(seed));
+        let (mut world, mut random) = (World::following_kafka_4(seed % 3 > 0), seeded(seed));
         println!("seed {seed}");
         for _ in 0..1_500 {
             let (index, choice, was_consumer) =
@@ -343,6 +349,27 @@ fn a_member_that_does_not_revoke_is_fenced_and_a_deleted_group_leaves_nothing() 
     world.call(0);
     let last: BTreeMap<_, _> = world.log.iter().map(|record| (&record.key, &record.value)).collect();
     assert!(last.values().all(|value| value.is_none()) && world.core.count() == 0, "{last:?}");
+}
+
+#[test]
+fn members_that_join_within_the_assignment_interval_are_assigned_together() {
+    let mut world = World::following_kafka_4(true);
+    let epochs = |world: &World| {
+        let group = world.core.group("g").unwrap().consumer.as_ref().unwrap();
+        (group.epoch, group.assignment_epoch)
+    };
+    for index in 0..4 {
+        world.toggle(index, false);
+        world.call(index);
+    }
+    assert_eq!((epochs(&world), world.clients[0].owned.len()), ((5, 2), 6));
+    world.pass(999);
+    world.call(0);
+    assert_eq!(epochs(&world), (5, 2));
+    world.pass(1);
+    (0..12).for_each(|round| world.call(round % 4));
+    assert_eq!((epochs(&world), world.owned().len()), ((5, 5), 6));
+    assert!(world.clients[..4].iter().all(|client| !client.owned.is_empty()));
 }
 
 #[test]

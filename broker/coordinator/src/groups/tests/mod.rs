@@ -30,6 +30,8 @@ fn settings() -> Settings {
         consumer: ConsumerSettings {
             session_timeout_ms: 45_000,
             heartbeat_interval_ms: 5_000,
+            assignment_interval_ms: 1_000,
+            follows_kafka_4: false,
             max_size: 100,
             may_upgrade: true,
             may_downgrade: true,

@@ -44,6 +44,34 @@ pub(super) fn of_run(
     builder.tasks
 }
 
+/// The tasks of a [round trip](super::Schedule::round_trip), in the order of `docs/apache-4.md`.
+pub(super) fn of_round_trip(scenario: Scenario, seed: u64) -> Vec<Task> {
+    let mut builder = Builder::new(scenario, seed, 0, Duration::ZERO, false);
+    let (brokers, followers) = (builder.targets.brokers(), vec![Node::Controller(1), Node::Controller(2)]);
+    let (first_broker, other_brokers) = brokers.split_at(1);
+    let restart = |builder: &mut Builder, restart, state| {
+        builder.state = state;
+        builder.add(Activity::Restart(restart));
+    };
+    restart(&mut builder, Restart::OnKedge(first_broker.to_vec()), State::ApacheAlone);
+    builder.round(None);
+    restart(&mut builder, Restart::OnKedge(other_brokers.to_vec()), State::ApacheAlone);
+    builder.targets.has_apache_brokers = false;
+    restart(&mut builder, Restart::OnKedge(followers.clone()), State::ApacheLeads);
+    builder.command(Command::Take, State::ApacheFollows);
+    restart(&mut builder, Restart::Voter(Setup::KedgeKraft), State::KRaft);
+    builder.round(None);
+
+    restart(&mut builder, Restart::OnApache4(other_brokers.to_vec()), State::KRaft);
+    builder.targets.has_apache_brokers = true;
+    builder.command(Command::Release, State::Released);
+    restart(&mut builder, Restart::Voter(Setup::Apache4), State::ApacheFollows);
+    builder.command(Command::HandOver, State::ApacheLeads);
+    restart(&mut builder, Restart::OnApache4(followers), State::ApacheAlone);
+    restart(&mut builder, Restart::OnApache4(first_broker.to_vec()), State::ApacheAlone);
+    builder.tasks
+}
+
 struct Builder {
     scenario: Scenario,
     plan: Plan,

@@ -4,6 +4,7 @@ use kedge_harness::{
     Kedge,
     cluster::{broker_properties, with_all},
     dynamic_quorum::{self, Described, kraft_version},
+    handover::secured_configs,
     load::client_source,
     node::Node,
     secured::Credentials,
@@ -13,7 +14,7 @@ use kedge_real_parts::{JavaProgram, KafkaConfig, ManagedProcess, TEST_CLUSTER_ID
 use serde_json::json;
 
 use super::{
-    long::{NEWEST, default_sessions, of_nodes, secured_configs, with_security},
+    long::{NEWEST, default_sessions, of_nodes, with_security},
     *,
 };
 
@@ -21,7 +22,8 @@ use super::{
 fn a_secured_cluster_of_apache_kafka_becomes_kedge_and_apache_kafka_again() {
     let site = TestSite::new("apache_4_dynamic").unwrap();
     let credentials = Credentials::new(&site);
-    let nodes = dynamic_quorum::create_on_apache_kafka(&site, secured_configs(&site, &credentials));
+    let nodes =
+        dynamic_quorum::create_on_apache_kafka(&site, secured_configs(&site, &credentials, &default_sessions()));
 
     with_security(&site, &credentials, nodes, |journey, assert_acls_hold| {
         let (bootstrap, stop_file) = (journey.handover.bootstrap(), site.directory().join("stop"));

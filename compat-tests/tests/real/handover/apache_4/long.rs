@@ -10,10 +10,11 @@ use kedge_harness::{
     cluster::{Mode, broker_properties, node_id, started, with_all, with_two_log_dirs},
     combined_configs,
     disk::disk_or_skip,
+    handover::secured_configs,
     load::{Library, client_source},
     many_topics::create_topics,
     node::Node,
-    secured::{Credentials, Login, PLAIN, SCRAM, STANDARD_AUTHORIZER},
+    secured::{Credentials, Login},
     tools::run_tool,
 };
 use kedge_real_parts::{JavaTool, KafkaConfig, KedgeProcess, ManagedProcess, Python, TEST_CLUSTER_ID};
@@ -371,37 +372,6 @@ fn ten_thousand_partitions() {
     journey.end();
 }
 
-/// Every connection between nodes, and the load, use TLS and SASL. The first listener of each broker is for the test's own requests.
-pub(super) fn secured_configs(site: &TestSite, credentials: &Credentials) -> Vec<KafkaConfig> {
-    let node = "user_node=\"hare\" username=\"node\" password=\"hare\"";
-    let common = credentials
-        .stores_of("node")
-        .merged(&default_sessions())
-        .with("ssl.keystore.type", "PKCS12")
-        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:SASL_SSL")
-        .with("authorizer.class.name", STANDARD_AUTHORIZER)
-        .with("super.users", "User:node;User:ANONYMOUS")
-        .with("sasl.mechanism.controller.protocol", "PLAIN")
-        .with("listener.name.controller.sasl.enabled.mechanisms", "PLAIN")
-        .with("listener.name.controller.plain.sasl.jaas.config", format!("{PLAIN} {node};"));
-    let controllers = KafkaConfig::kraft_controllers(site, &[3000, 3001, 3002]).unwrap();
-    let brokers = [1, 2].map(|id| {
-        let config = KafkaConfig::kraft_broker(site, id, controllers[0].voters()).unwrap();
-        let listeners = format!("PLAINTEXT://{},SECURE://127.0.0.1:{}", config.bootstrap(), site.next_port());
-        with_two_log_dirs(with_all(config, &broker_properties(2)))
-            .0
-            .without("controlled.shutdown.enable")
-            .with("listeners", listeners)
-            .with("inter.broker.listener.name", "SECURE")
-            .with("sasl.mechanism.inter.broker.protocol", "PLAIN")
-            .with("listener.name.secure.sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512")
-            .with("listener.name.secure.plain.sasl.jaas.config", format!("{PLAIN} {node};"))
-            .with("listener.name.secure.scram-sha-512.sasl.jaas.config", format!("{SCRAM};"))
-            .with("transaction.state.log.replication.factor", 2)
-    });
-    controllers.into_iter().chain(brokers).map(|config| with_all(config, &common)).collect()
-}
-
 /// Does something to the nodes of [`secured_configs`], while a user with ACLs writes and reads and has a transaction open. `act` also gets
 /// a check of those ACLs.
 pub(super) fn with_security(
@@ -463,7 +433,10 @@ pub(super) fn with_security(
 fn a_secured_cluster_with_an_open_transaction_and_two_log_directories() {
     let site = TestSite::new("apache_4").unwrap();
     let credentials = Credentials::new(&site);
-    let nodes = Kedge::start_all(&site, secured_configs(&site, &credentials)).into_iter().map(Node::Kedge).collect();
+    let nodes = Kedge::start_all(&site, secured_configs(&site, &credentials, &default_sessions()))
+        .into_iter()
+        .map(Node::Kedge)
+        .collect();
     with_security(&site, &credentials, nodes, |journey, assert_acls_hold| {
         journey.handover.write_files();
         journey.replace_with_apache(1);

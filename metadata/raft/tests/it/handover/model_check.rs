@@ -294,7 +294,7 @@ impl World {
     /// What a voter decides if only this pair of voters answers.
     fn decide_take(&self, id: usize, pair: [usize; 2]) -> Option<i32> {
         let report = |id| pair.contains(&id).then(|| self.voters[id].overdue_report()).ok_or(NotCounted::Silent);
-        match take_back::decide(id as i32, &(0..VOTERS).map(|id| (id as i32, report(id))).collect()) {
+        match take_back::decide(id as i32, true, &(0..VOTERS).map(|id| (id as i32, report(id))).collect()) {
             Ok(Action::Convert { generation }) => Some(generation),
             _ => None,
         }

@@ -181,13 +181,15 @@ async fn run_on(mixed: Mixed, seed: u64, changes_voters: bool) -> Counts {
 
 #[test]
 fn no_order_of_commands_and_faults_loses_an_acknowledged_change() {
-    simulate("KEDGE_HANDOVER_SEEDS", &["release", "apache", "seal", "take", "take back", "failover", "write"], run);
+    simulate("KEDGE_HANDOVER_SEEDS", 4, &["release", "apache", "seal", "take", "take back", "failover", "write"], run);
 }
 
 #[test]
 fn the_same_holds_while_both_programs_change_the_voters() {
     simulate(
         "KEDGE_HANDOVER_SEEDS",
+        // Few seeds let Apache Kafka lead long enough to change the voters.
+        24,
         &["seal", "take", "change by Apache Kafka", "change by Kedge", "write"],
         run_dynamic,
     );

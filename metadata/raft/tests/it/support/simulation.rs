@@ -9,9 +9,9 @@ use tokio::{
 };
 
 /// The seeds of a simulation: those in this environment variable, or a few.
-fn seeds(variable: &str) -> Range<u64> {
+fn seeds(variable: &str, short_count: u64) -> Range<u64> {
     let Ok(seeds) = std::env::var(variable) else {
-        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..4 };
+        return if std::env::var_os("KEDGE_LONG").is_some() { 0..200 } else { 0..short_count };
     };
     let (first, end) = seeds.split_once("..").expect("a range such as 100..200");
     first.parse().unwrap()..end.parse().unwrap()
@@ -20,10 +20,11 @@ fn seeds(variable: &str) -> Range<u64> {
 /// How often each kind of step of a simulation has succeeded.
 pub type Counts = BTreeMap<&'static str, usize>;
 
-/// Runs a simulation for each seed on a paused clock, and checks that each `expected` step succeeded in some run.
-pub fn simulate(seeds_variable: &str, expected: &[&str], run: impl AsyncFn(u64) -> Counts) {
+/// Runs a simulation for each seed on a paused clock, and checks that each `expected` step succeeded in some run. The short form
+/// has `short_count` seeds.
+pub fn simulate(seeds_variable: &str, short_count: u64, expected: &[&str], run: impl AsyncFn(u64) -> Counts) {
     let mut totals = Counts::new();
-    for seed in seeds(seeds_variable) {
+    for seed in seeds(seeds_variable, short_count) {
         eprintln!("seed {seed}");
         let runtime = builder(seed).build().unwrap();
         for (what, count) in runtime.block_on(run(seed)) {
@@ -39,7 +40,7 @@ pub fn simulate(seeds_variable: &str, expected: &[&str], run: impl AsyncFn(u64) 
 /// Runs each seed twice, and checks that the same tasks are polled in the same order, at the same times and with the same result.
 pub fn replays(seeds_variable: &str, run: impl AsyncFn(u64) -> Counts + Sync) {
     let is_chosen = std::env::var_os(seeds_variable).is_some();
-    for seed in if is_chosen { seeds(seeds_variable) } else { 1..2 } {
+    for seed in if is_chosen { seeds(seeds_variable, 0) } else { 1..2 } {
         // At the same time, so that each run disturbs whatever the other shares with the test process.
         let [first, second] =
             thread::scope(|scope| [0, 1].map(|_| scope.spawn(|| trace(seed, &run))).map(|it| it.join().unwrap()));

@@ -133,7 +133,7 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn no_order_of_voter_changes_and_faults_loses_an_acknowledged_change() {
-    simulate("KEDGE_VOTERS_SEEDS", &["add", "remove", "remove the leader", "lost disk", "purge", "write"], run);
+    simulate("KEDGE_VOTERS_SEEDS", 4, &["add", "remove", "remove the leader", "lost disk", "purge", "write"], run);
 }
 
 #[test]

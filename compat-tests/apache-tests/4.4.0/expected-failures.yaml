@@ -98,6 +98,12 @@
       - AlterReplicaLogDirsRequestTest#testAlterReplicaLogDirsRequestWithRetention
 
 - kind: difference
+  reason: The assignment interval does not apply to a classic member, which would have to join again.
+  fails_with:
+    "errorCode=22":
+      - ConsumerProtocolMigrationTest#testDowngradeMigrationPolicy
+
+- kind: difference
   reason: The default min.insync.replicas of 1 is not stored as a cluster-wide config.
   fails_with:
     "min.insync.replicas=1}> but was":
@@ -308,7 +314,6 @@
       - LogRecoveryTest#testHWCheckpointWithFailuresSingleLogSegment
       - MetadataRequestTest#testAliveBrokersWithNoTopics[2]
       - MetadataRequestTest#testIsrAfterBrokerShutDownAndJoinsBack[2]
-      - MetadataRequestTest#testReplicaDownResponse[2]
       - MinInSyncReplicasConfigTest#testDefaultKafkaConfig
       - PlaintextAdminIntegrationTest#testCreateTopicsReturnsConfigs
       - PlaintextAdminIntegrationTest#testGroupConfigEvaluatedAfterBrokerRestart
@@ -338,6 +343,7 @@
       - UncleanLeaderElectionTest#testUncleanLeaderElectionEnabledClassic[2]
       - UncleanLeaderElectionTest#testUncleanLeaderElectionEnabledConsumer[2]
       - UserClientIdQuotaTest#testThrottledRequest
+      - UserQuotaTest#testThrottledRequest
 
 - kind: not-run
   reason: The test needs a broker's metadata image. Before that, it can find a controller not registered yet, which depends on timing.
@@ -345,9 +351,10 @@
     - KRaftClusterTest#testUnregisterController
 
 - kind: not-run
-  reason: The test stops a partition's leader. By chance, that is the broker of a combined node, which a process cannot stop alone.
+  reason: The test stops a partition's leader or follower. By chance, that is the broker of a combined node, which a process cannot stop alone.
   tests:
     - DescribeConsumerGroupTest#testDescribeConsumerGroupWithoutLeaders
+    - MetadataRequestTest#testReplicaDownResponse[2]
 
 - kind: not-run
   reason: The test needs share groups or streams groups.

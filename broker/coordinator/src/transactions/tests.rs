@@ -310,3 +310,18 @@ fn idle_ids_cost_no_timer_and_are_forgotten() {
     finish_writes(&mut core);
     assert_eq!(core.count(), 0);
 }
+
+#[test]
+fn a_commit_that_overtakes_its_batches_can_be_repeated() {
+    use super::{
+        calls::Decision,
+        transaction::{Transaction, TransactionState},
+    };
+    let (producer, version) = ((7, 3), crate::machine::TransactionVersion::V2);
+    let ended =
+        Transaction { producer, version, state: TransactionState::CompleteCommit, ..Transaction::unused(7, 5_000) };
+    let commit = Call::EndEpoch { producer, is_commit: true, fresh_id: None };
+    for (wall_ms, expected) in [(5_001, ErrorCode::CONCURRENT_TRANSACTIONS), (6_000, ErrorCode::INVALID_TXN_STATE)] {
+        assert!(matches!(ended.decide(&commit, false, version, wall_ms), Decision::Refuse(error) if error == expected));
+    }
+}

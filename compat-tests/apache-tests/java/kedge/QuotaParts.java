@@ -6,6 +6,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.LockSupport;
 import org.apache.kafka.common.MetricName;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
@@ -71,9 +72,8 @@ final class QuotaParts {
         };
     }
 
-    private KafkaMetric metric(MetricName name) throws IOException, InterruptedException {
-        // Tests poll without a pause. On a busy machine, that would slow their producer down to below its quota.
-        Thread.sleep(1);
+    private KafkaMetric metric(MetricName name) throws IOException {
+        pause();
         double value = switch (name.group() + " " + name.name()) {
             case "Produce throttle-time" -> throttleTime(ApiKeys.PRODUCE);
             case "Fetch throttle-time" -> throttleTime(ApiKeys.FETCH);
@@ -81,8 +81,16 @@ final class QuotaParts {
             case "FollowerReplication byte-rate" -> node.metrics.get("kafka_server_followerreplication_byte_rate");
             default -> throw new NeedsJvm("the metric " + name.name() + " of " + name.group());
         };
-        Measurable constant = (config, now) -> value;
+        Measurable constant = (config, now) -> {
+            pause();
+            return value;
+        };
         return new KafkaMetric(new Object(), name, constant, new MetricConfig(), Time.SYSTEM);
+    }
+
+    /** Tests poll without a pause. On a busy machine, that would slow their producer down to below its quota. */
+    private static void pause() {
+        LockSupport.parkNanos(1_000_000);
     }
 
     /** Kafka's metric is an average, which is NaN until a request has been throttled. */

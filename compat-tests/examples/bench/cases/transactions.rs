@@ -22,7 +22,7 @@ pub(crate) const CPU: Case =
 /// Of each size, in a turn.
 const COUNT: usize = 200;
 /// The same for [`CPU`], and its sizes.
-const CPU_COUNT: usize = 800;
+const CPU_COUNT: usize = 200;
 const CPU_SIZES: [usize; 2] = [10, 100];
 /// Records in a transaction, and the words for its two figures.
 const SIZES: [(&str, &str, &str); 3] = [

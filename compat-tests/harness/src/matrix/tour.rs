@@ -271,7 +271,9 @@ impl Walk<'_> {
 
     fn through_the_take(&mut self, site: &TestSite) {
         let credentials = Credentials::new(site);
-        let nodes = dynamic_quorum::create_on_apache_kafka(site, secured_configs(site, &credentials, &properties()));
+        let configs =
+            secured_configs(site, &credentials, &properties().with("leader.imbalance.check.interval.seconds", 5));
+        let nodes = dynamic_quorum::create_on_apache_kafka(site, configs);
         let mut handover = Handover::of_nodes(site, nodes, TEST_CLUSTER_ID, self.peer().unwrap());
         handover.login = Some(credentials.client_file(Login::Password("PLAIN", "node", "hare")));
         let guests = &mut self.arrive(site, &handover.bootstrap());

@@ -7,7 +7,7 @@ use std::{
 use kedge_harness::{
     Kedge,
     builder::{ClusterBuilder, Route},
-    cluster::{Mode, broker_properties, node_id, started, with_all, with_two_log_dirs},
+    cluster::{Mode, broker_properties, node_id, started, with_all},
     combined_configs,
     disk::disk_or_skip,
     handover::secured_configs,

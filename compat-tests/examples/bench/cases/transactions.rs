@@ -21,8 +21,7 @@ pub(crate) const CPU: Case =
 
 /// Of each size, in a turn.
 const COUNT: usize = 200;
-/// The same for [`CPU`], and its sizes.
-const CPU_COUNT: usize = 200;
+/// Records in a transaction of [`CPU`].
 const CPU_SIZES: [usize; 2] = [10, 100];
 /// Records in a transaction, and the words for its two figures.
 const SIZES: [(&str, &str, &str); 3] = [
@@ -54,7 +53,7 @@ fn start(subject: &Subject) -> (Vec<Node>, String, JavaProgram) {
 fn begin_cpu(subject: Subject) -> Turn {
     let (mut nodes, topic, program) = start(&subject);
     subject.warmed(move |subject| {
-        let count = subject.part_of(CPU_COUNT);
+        let count = subject.part_of(COUNT);
         let measure = |size: usize| {
             let args = [nodes[0].bootstrap(), topic.clone(), count.to_string(), size.to_string()];
             let work = || drop(program.run(ClassPath::Kafka4_4_0, args, 5 * SOON).unwrap().success().unwrap());

@@ -180,6 +180,10 @@ impl ConsumerGroup {
     /// Whether a member's heartbeat may leave the group's epoch without its targets, because the last assignment is recent. A sole
     /// member never waits, nor one that has to give up a topic that it no longer subscribes to.
     pub(super) fn may_defer_assignment(&self, member_id: &str, now_ms: i64, settings: &ConsumerSettings) -> bool {
+        // Most heartbeats find no assignment due, and need not look at the member's topics.
+        if self.assignment_epoch >= self.epoch {
+            return true;
+        }
         let is_recent = |assigned_at_ms| now_ms < assigned_at_ms + i64::from(settings.assignment_interval_ms);
         if !(settings.follows_kafka_4 && self.members.len() > 1 && self.assigned_at_ms.is_some_and(is_recent)) {
             return false;

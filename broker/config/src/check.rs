@@ -204,10 +204,11 @@ fn check_numbers(config: &KafkaConfig) -> Checked {
         "queued.max.request.bytes",
         || format!("{queued_bytes} is less than socket.request.max.bytes {}", config.socket_request_max_bytes),
     )?;
-    let buffer_bytes = config.log_cleaner_dedupe_buffer_size / i64::from(config.log_cleaner_threads);
-    refuse_unless(buffer_bytes > 1 << 20, "log.cleaner.dedupe.buffer.size", || {
-        format!("it leaves {buffer_bytes} bytes per cleaner thread, and each thread needs more than 1 MiB")
-    })?;
+    kedge_config_schema::validate_cleaner_memory(
+        config.log_cleaner_dedupe_buffer_size,
+        config.log_cleaner_threads.into(),
+    )
+    .map_err(|error| ConfigError::new("log.cleaner.dedupe.buffer.size", error.to_string()))?;
     // Kafka starts with this, and then no member can join.
     refuse_unless(
         config.group_min_session_timeout_ms <= config.group_max_session_timeout_ms,

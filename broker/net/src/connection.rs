@@ -393,6 +393,7 @@ impl Connection {
             authorizer: self.shared.authorizer.clone(),
             client_software: self.client_software.clone(),
             is_from_kedge_node: header.addressee.is_some(),
+            is_forwarded: false,
             refusals: self.shared.census.refusals.clone(),
             payer: Some(self.payer.clone()),
             turn: self.turn.clone(),

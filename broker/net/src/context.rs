@@ -149,6 +149,8 @@ pub struct RequestContext {
     pub client_software: Option<Arc<str>>,
     /// Whether the header names the receiving node, as only those of Kedge's nodes do. Any client can imitate that.
     pub is_from_kedge_node: bool,
+    /// Whether it came in a broker's Envelope.
+    pub is_forwarded: bool,
     /// Which clients the log has named as refused.
     pub refusals: Arc<Refusals>,
     /// Who pays; nobody for a request that a broker has forwarded.
@@ -172,6 +174,7 @@ impl RequestContext {
             authorizer: Arc::new(AllowAll),
             client_software: None,
             is_from_kedge_node: false,
+            is_forwarded: false,
             refusals: Arc::default(),
             payer: None,
             turn: Turn::unlimited(),

@@ -165,40 +165,56 @@ impl ClientFlags {
 /// What configs are of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Entity {
-    Topic(String),
-    EveryTopic,
+    One(Named, String),
+    Every(Named),
     Broker(i32),
     BrokerDefault,
     EveryBroker,
     /// The loggers of a broker or a controller.
     Loggers(i32),
-    Group(String),
-    EveryGroup,
+}
+
+/// The types of entity that have a name of the user's choice.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Named {
+    Topic,
+    Group,
     /// A subscription to client metrics.
-    Subscription(String),
-    EverySubscription,
+    Subscription,
+}
+
+impl Named {
+    /// Its `--entity-type`, in the singular.
+    fn noun(self) -> &'static str {
+        match self {
+            Named::Topic => "topic",
+            Named::Group => "group",
+            Named::Subscription => "client-metric",
+        }
+    }
+
+    /// The entity with this name, or else all of this type.
+    fn entity(self, name: Option<&str>) -> Entity {
+        name.filter(|name| !name.is_empty()).map_or(Entity::Every(self), |name| Entity::One(self, name.to_owned()))
+    }
 }
 
 impl Entity {
     fn resource_type(&self) -> i8 {
         match self {
-            Entity::Topic(_) | Entity::EveryTopic => TOPIC_RESOURCE,
+            Entity::One(Named::Topic, _) | Entity::Every(Named::Topic) => TOPIC_RESOURCE,
             Entity::Broker(_) | Entity::BrokerDefault | Entity::EveryBroker => BROKER_RESOURCE,
             Entity::Loggers(_) => LOGGER_RESOURCE,
-            Entity::Group(_) | Entity::EveryGroup => GROUP_RESOURCE,
-            Entity::Subscription(_) | Entity::EverySubscription => CLIENT_METRICS_RESOURCE,
+            Entity::One(Named::Group, _) | Entity::Every(Named::Group) => GROUP_RESOURCE,
+            Entity::One(Named::Subscription, _) | Entity::Every(Named::Subscription) => CLIENT_METRICS_RESOURCE,
         }
     }
 
     fn resource_name(&self) -> String {
         match self {
-            Entity::Topic(name) | Entity::Group(name) | Entity::Subscription(name) => name.clone(),
+            Entity::One(_, name) => name.clone(),
             Entity::Broker(id) | Entity::Loggers(id) => id.to_string(),
-            Entity::EveryTopic
-            | Entity::BrokerDefault
-            | Entity::EveryBroker
-            | Entity::EveryGroup
-            | Entity::EverySubscription => String::new(),
+            Entity::Every(_) | Entity::BrokerDefault | Entity::EveryBroker => String::new(),
         }
     }
 
@@ -210,12 +226,12 @@ impl Entity {
     /// The source of values set while brokers run.
     fn dynamic_source(&self) -> i8 {
         match self {
-            Entity::Topic(_) | Entity::EveryTopic => 1,
+            Entity::One(Named::Topic, _) | Entity::Every(Named::Topic) => 1,
             Entity::Broker(_) => 2,
             Entity::BrokerDefault | Entity::EveryBroker => 3,
             Entity::Loggers(_) => 6,
-            Entity::Subscription(_) | Entity::EverySubscription => 7,
-            Entity::Group(_) | Entity::EveryGroup => 8,
+            Entity::One(Named::Subscription, _) | Entity::Every(Named::Subscription) => 7,
+            Entity::One(Named::Group, _) | Entity::Every(Named::Group) => 8,
         }
     }
 }
@@ -321,14 +337,8 @@ impl ConfigsArgs {
             }
             (Some(entity), _) => Ok(Action::AlterClients(entity, self.changes()?)),
             (None, Some(entity)) if self.describe => Ok(Action::Describe(entity)),
-            (None, Some(Entity::EveryTopic)) => {
-                Err(ToolError::new("an entity name must be specified with --alter of topics"))
-            }
-            (None, Some(Entity::EveryGroup)) => {
-                Err(ToolError::new("an entity name must be specified with --alter of groups"))
-            }
-            (None, Some(Entity::EverySubscription)) => {
-                Err(ToolError::new("an entity name must be specified with --alter of client-metrics"))
+            (None, Some(Entity::Every(named))) => {
+                Err(ToolError(format!("an entity name must be specified with --alter of {}s", named.noun())))
             }
             (None, None | Some(Entity::EveryBroker)) => Err(ToolError::new(nameless)),
             (None, Some(entity)) => Ok(Action::Alter(entity, self.changes()?)),
@@ -395,12 +405,9 @@ impl ConfigsArgs {
             })
         };
         match (kind, name.or(self.broker_logger.as_ref()).or(self.client_metrics.as_ref()).map(String::as_str)) {
-            ("topics", Some("") | None) => Ok(Entity::EveryTopic),
-            ("topics", Some(name)) => Ok(Entity::Topic(name.to_owned())),
-            ("groups", Some("") | None) => Ok(Entity::EveryGroup),
-            ("groups", Some(name)) => Ok(Entity::Group(name.to_owned())),
-            ("client-metrics", Some("") | None) => Ok(Entity::EverySubscription),
-            ("client-metrics", Some(name)) => Ok(Entity::Subscription(name.to_owned())),
+            ("topics", name) => Ok(Named::Topic.entity(name)),
+            ("groups", name) => Ok(Named::Group.entity(name)),
+            ("client-metrics", name) => Ok(Named::Subscription.entity(name)),
             ("brokers", None) if !self.broker_defaults => Ok(Entity::EveryBroker),
             ("brokers", Some("") | None) => Ok(Entity::BrokerDefault),
             ("brokers", Some(id)) => node_id(id).map(Entity::Broker),
@@ -471,23 +478,12 @@ fn split_outside_brackets(text: &str, separator: char) -> Vec<&str> {
 
 async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Result<String, ToolError> {
     let entities: Vec<Entity> = match entity {
-        Entity::EveryTopic => {
-            let metadata = client.metadata(None).await?;
-            let mut names: Vec<String> = metadata.topics.into_iter().filter_map(|topic| topic.name).collect();
-            names.sort();
-            names.into_iter().map(Entity::Topic).collect()
-        }
+        Entity::Every(named) => names(client, *named).await?.into_iter().map(|it| Entity::One(*named, it)).collect(),
         Entity::EveryBroker => {
             let metadata = client.metadata(Some(&[])).await?;
             let mut ids: Vec<i32> = metadata.brokers.iter().map(|broker| broker.node_id).collect();
             ids.sort_unstable();
             ids.into_iter().map(Entity::Broker).chain([Entity::BrokerDefault]).collect()
-        }
-        Entity::EveryGroup => group_ids(client).await?.into_iter().map(Entity::Group).collect(),
-        Entity::EverySubscription => {
-            let (error_code, names) = resource_names(client, CLIENT_METRICS_RESOURCE).await?;
-            check(error_code, None)?;
-            names.into_iter().map(Entity::Subscription).collect()
         }
         one => vec![one.clone()],
     };
@@ -497,6 +493,17 @@ async fn describe(client: &mut AdminClient, entity: &Entity, all: bool) -> Resul
         text.push_str(&describe_entity(&entity, &configs, all));
     }
     Ok(text)
+}
+
+async fn names(client: &mut AdminClient, named: Named) -> Result<BTreeSet<String>, ToolError> {
+    match named {
+        Named::Topic => Ok(client.metadata(None).await?.topics.into_iter().filter_map(|topic| topic.name).collect()),
+        Named::Group => group_ids(client).await,
+        Named::Subscription => {
+            let (error_code, names) = resource_names(client, CLIENT_METRICS_RESOURCE).await?;
+            check(error_code, None).map(|()| names)
+        }
+    }
 }
 
 /// The groups that exist, and those that only have configs.
@@ -528,16 +535,12 @@ async fn resource_names(client: &mut AdminClient, resource_type: i8) -> Result<(
 fn describe_entity(entity: &Entity, configs: &[DescribeConfigsResourceResult], all: bool) -> String {
     let which = if all { "All" } else { "Dynamic" };
     let mut text = match entity {
-        Entity::Topic(name) => format!("{which} configs for topic {name} are:\n"),
+        Entity::One(named, name) => format!("{which} configs for {} {name} are:\n", named.noun()),
         Entity::Broker(id) => format!("{which} configs for broker {id} are:\n"),
         Entity::Loggers(id) => format!("{which} configs for broker-logger {id} are:\n"),
-        Entity::Subscription(name) => format!("{which} configs for client-metric {name} are:\n"),
-        Entity::Group(name) => format!("{which} configs for group {name} are:\n"),
-        Entity::EveryTopic
-        | Entity::BrokerDefault
-        | Entity::EveryBroker
-        | Entity::EveryGroup
-        | Entity::EverySubscription => "Default configs for brokers in the cluster are:\n".to_owned(),
+        Entity::Every(_) | Entity::BrokerDefault | Entity::EveryBroker => {
+            "Default configs for brokers in the cluster are:\n".to_owned()
+        }
     };
     let shown = |config: &&DescribeConfigsResourceResult| all || config.config_source == entity.dynamic_source();
     let mut configs: Vec<&DescribeConfigsResourceResult> = configs.iter().filter(shown).collect();
@@ -600,11 +603,9 @@ async fn alter(client: &mut AdminClient, entity: &Entity, changes: &Changes) -> 
         if matches!(entity, Entity::Broker(_) | Entity::Loggers(_)) { entity.target() } else { Target::Controller };
     alter_resources(client, target, vec![resource]).await?;
     Ok(match entity {
-        Entity::Topic(name) => format!("Completed updating config for topic {name}.\n"),
+        Entity::One(named, name) => format!("Completed updating config for {} {name}.\n", named.noun()),
         Entity::Broker(id) => format!("Completed updating config for broker {id}.\n"),
         Entity::Loggers(id) => format!("Completed updating config for broker-logger {id}.\n"),
-        Entity::Subscription(name) => format!("Completed updating config for client-metric {name}.\n"),
-        Entity::Group(name) => format!("Completed updating config for group {name}.\n"),
         _ => "Completed updating default config for brokers in the cluster.\n".to_owned(),
     })
 }

@@ -152,12 +152,6 @@
     "expected: <NONE> but was: <UNSUPPORTED_VERSION>":
       - FetchRequestDownConversionConfigTest#testV1FetchFromReplica
 
-- kind: difference
-  reason: A request in the middle of a SASL exchange closes the connection without a response.
-  fails_with:
-    "java.io.EOFException (from SaslApiVersionsRequestTest.scala:101)":
-      - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
-
 - kind: limit
   reason: Kedge supports metadata.version 17 to 33.
   fails_with:

@@ -110,13 +110,12 @@
       - KRaftClusterTest#testIncrementalAlterConfigs
 
 - kind: difference
-  reason: cordoned.log.dirs can be set at every metadata.version and through a controller, because the balancer uses it too.
+  reason: cordoned.log.dirs can be set at every metadata.version, because the balancer uses it too.
   fails_with:
     "expected: <false> but was: <true>":
       - CordonedLogDirsIntegrationTest#testFeatureNotEnabledStaticConfig
     "but nothing was thrown":
       - CordonedLogDirsIntegrationTest#testFeatureNotEnabled
-      - CordonedLogDirsIntegrationTest#testUpdateCordonedDirsViaController
 
 - kind: difference
   reason: A reassignment may leave a replica on a cordoned broker, so that several brokers can be emptied one by one.
@@ -135,18 +134,6 @@
   fails_with:
     "expected: <> but was: <consumer>":
       - ConsoleConsumerTest#testGroupMetadataMessageFormatter
-
-- kind: difference
-  reason: The number of cleaner threads does not depend on log.cleaner.dedupe.buffer.size.
-  fails_with:
-    "but nothing was thrown":
-      - ConfigCommandIntegrationTest#testDynamicBrokerConfigUpdateUsingKraft
-
-- kind: difference
-  reason: A request in the middle of a SASL exchange closes the connection without a response.
-  fails_with:
-    "EOFException":
-      - SaslApiVersionsRequestTest#testApiVersionsRequestAfterSaslHandshakeRequest
 
 - kind: limit
   reason: Kedge supports metadata.version 17 to 33.

@@ -12,8 +12,8 @@ pub mod log_config;
 mod validation;
 
 pub use validation::{
-    InvalidConfig, is_valid_broker_retention, validate, validate_broker_config, validate_thread_count,
-    validate_topic_config, validate_topic_configs_together,
+    InvalidConfig, is_valid_broker_retention, validate, validate_broker_config, validate_cleaner_memory,
+    validate_thread_count, validate_topic_config, validate_topic_configs_together,
 };
 
 /// A config value's type (Kafka's `ConfigDef.Type`).

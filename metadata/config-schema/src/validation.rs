@@ -42,6 +42,12 @@ pub enum InvalidConfig {
     /// The config cannot be a default for all brokers.
     #[error("Cannot update these configs at default cluster level, broker id must be specified: {0}")]
     NeedsBrokerId(String),
+    /// See [`validate_cleaner_memory`].
+    #[error("the dedupe buffer leaves {bytes_each} bytes per cleaner thread, and each thread needs more than 1 MiB")]
+    CleanerMemory {
+        /// A thread's share of the buffer.
+        bytes_each: i64,
+    },
     /// See [`is_valid_broker_retention`].
     #[error("log.retention.ms must be unlimited (-1) or, greater than or equal to 1")]
     ZeroBrokerRetention,
@@ -116,6 +122,12 @@ pub fn validate_thread_count(name: &str, before: Option<String>, after: Option<S
         return Err(InvalidConfig::ThreadCountStep { name: name.to_owned(), before, after });
     }
     Ok(())
+}
+
+/// Checks that each of `log.cleaner.threads` gets enough of `log.cleaner.dedupe.buffer.size`.
+pub fn validate_cleaner_memory(buffer_bytes: i64, threads: i64) -> Result<(), InvalidConfig> {
+    let bytes_each = buffer_bytes / threads.max(1);
+    if bytes_each > 1 << 20 { Ok(()) } else { Err(InvalidConfig::CleanerMemory { bytes_each }) }
 }
 
 /// Checks what depends on two topic configs; `value` gives the override of a key, if there is one.

@@ -6,6 +6,7 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult,
+    cordon::check_not_cordoned,
     partition_change::first_state,
     placement::{PlacementError, place},
     random::RandomSource,
@@ -71,17 +72,6 @@ pub(crate) fn validate_manual(
         )),
         _ => Ok(()),
     }
-}
-
-/// Checks that a broker can get a new replica.
-pub(crate) fn check_not_cordoned(image: &Image, broker_id: BrokerId) -> ApiResult<()> {
-    if !image.cluster.brokers.get(&broker_id).is_some_and(|broker| broker.is_cordoned()) {
-        return Ok(());
-    }
-    let why = format!(
-        "The manual partition assignment includes broker {broker_id}, but all its log directories are cordoned."
-    );
-    Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, why))
 }
 
 /// The first state of a new partition; `no_live_replica` is the code for one whose replicas are all dead.

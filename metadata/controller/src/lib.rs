@@ -20,9 +20,6 @@
 //! Finding a broker's partitions scans all partitions. This happens when a broker joins, leaves or shuts down, and never for an
 //! ordinary heartbeat.
 //!
-//! Eligible leader replicas (ELR, metadata.version 23) are deliberately not implemented. [`log_comparison`] takes their
-//! place.
-//!
 //! # Safety arguments
 //!
 //! - [`election`]: why an election loses no committed record. Read this one first.
@@ -41,6 +38,7 @@ pub mod client_metrics;
 pub mod client_quotas;
 pub mod configs;
 pub mod controllers;
+pub mod cordon;
 pub mod decision;
 pub mod delegation_tokens;
 pub mod deletion;

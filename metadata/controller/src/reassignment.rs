@@ -27,9 +27,10 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Election, Subject,
-    assignment::{StoppedBrokers, check_not_cordoned},
+    assignment::StoppedBrokers,
     cluster_view::is_deletion_queued,
     configs::is_unclean_leader_election_enabled,
+    cordon::check_not_cordoned,
     limits,
     partition_change::PartitionChange,
     zookeeper_limits::{self, AssignmentSizes},

@@ -1,16 +1,19 @@
 //! AlterConfigs (key 33), versions 0–2, and IncrementalAlterConfigs (key 44), versions 0–1.
 //!
-//! The controller decides both. As in Kafka, the broker first checks what depends on its own properties file: the thread counts, and
-//! the cordoned directories. It changes its log levels by itself.
+//! The controller decides both. As in Kafka, the broker first checks what depends on its own properties file: the thread counts, the
+//! cleaner's memory and the cordoned directories. It changes its log levels by itself.
 
-use std::{path::Path, sync::Arc};
+use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use kedge_config_schema::{THREAD_COUNTS, list_parts};
+use kedge_config_schema::{THREAD_COUNTS, broker_config, list_parts, validate_cleaner_memory};
 use kedge_controller::{
     ApiError,
     configs::{ConfigOperation, check_thread_count},
 };
-use kedge_metadata_state::image::{CORDONED_LOG_DIRS, ConfigResourceType};
+use kedge_metadata_state::{
+    Image,
+    image::{CORDONED_LOG_DIRS, ConfigResourceType},
+};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -24,6 +27,9 @@ use kedge_protocol::messages::{
 use super::{broker_loggers, forward};
 use crate::services::Broker;
 
+const CLEANER_THREADS: &str = "log.cleaner.threads";
+const CLEANER_BUFFER: &str = "log.cleaner.dedupe.buffer.size";
+
 pub(crate) async fn handle(
     broker: Arc<Broker>,
     context: RequestContext,
@@ -33,7 +39,8 @@ pub(crate) async fn handle(
     request.resources.retain(|resource| {
         // A config that the request leaves out is deleted.
         let value = |name: &str| resource.configs.iter().find(|config| config.name == name)?.value.as_deref();
-        let changes = THREAD_COUNTS.into_iter().chain([CORDONED_LOG_DIRS]).map(|name| (name, value(name)));
+        let changes =
+            THREAD_COUNTS.into_iter().chain([CLEANER_BUFFER, CORDONED_LOG_DIRS]).map(|name| (name, value(name)));
         let Some(error) = refusal(&broker, &context, resource.resource_type, &resource.resource_name, changes) else {
             return true;
         };
@@ -108,13 +115,38 @@ fn refusal<'a>(
     // A new cluster default does not change a count that this broker overrides.
     let overrides = image.configs.get(ConfigResourceType::Broker, &broker.broker_id.to_string());
     let is_overridden = |name: &str| resource_name.is_empty() && overrides.is_some_and(|own| own.contains_key(name));
-    let mut effective = changes.filter(|(name, _)| !is_overridden(name));
-    let error = effective.find_map(|(name, value)| match name {
-        CORDONED_LOG_DIRS => unknown_directory(broker, value?),
-        _ => check_thread_count(&image, file, resource_name, name, value).err(),
-    })?;
+    let effective: BTreeMap<&str, Option<&str>> = changes.filter(|(name, _)| !is_overridden(name)).collect();
+    let error = effective.iter().find_map(|(name, value)| match *name {
+        CORDONED_LOG_DIRS => unknown_directory(broker, (*value)?),
+        _ => check_thread_count(&image, file, resource_name, name, *value).err(),
+    });
+    let error = error.or_else(|| starved_cleaner(broker, &image, resource_name, &effective))?;
     // The message contains the current value. An unauthorized client gets the controller's refusal instead.
     context.would_authorize(Operation::AlterConfigs, Resource::Cluster).then_some(error)
+}
+
+/// The refusal of changes that would leave a cleaner thread of this broker too little memory.
+fn starved_cleaner(
+    broker: &Broker,
+    image: &Image,
+    resource_name: &str,
+    changes: &BTreeMap<&str, Option<&str>>,
+) -> Option<ApiError> {
+    if !changes.contains_key(CLEANER_THREADS) && !changes.contains_key(CLEANER_BUFFER) {
+        return None;
+    }
+    let after = |name: &str| {
+        let at = |level: &str| match changes.get(name).filter(|_| level.is_empty() == resource_name.is_empty()) {
+            Some(changed) => *changed,
+            None => image.configs.get(ConfigResourceType::Broker, level)?.get(name).map(String::as_str),
+        };
+        let in_file = broker.config.static_configs.get(name).map(String::as_str);
+        let value = at(&broker.broker_id.to_string()).or(at("")).or(in_file).unwrap_or(broker_config(name)?.default);
+        // The controller refuses what is not a number.
+        value.trim().parse::<i64>().ok()
+    };
+    let error = validate_cleaner_memory(after(CLEANER_BUFFER)?, after(CLEANER_THREADS)?).err()?;
+    Some(ApiError::new(ErrorCode::INVALID_REQUEST, error.to_string()))
 }
 
 /// The refusal of a `cordoned.log.dirs` that is neither `*` nor a list of this broker's log directories.

@@ -83,6 +83,7 @@ fn open(outer: &RequestContext, request: &EnvelopeRequest) -> Result<(RequestCon
         api_key: ApiKey(header.api_key.0),
         api_version: header.api_version,
         correlation_id: header.correlation_id,
+        is_forwarded: true,
         // The broker lets its client rest.
         payer: None,
         ..outer.clone()

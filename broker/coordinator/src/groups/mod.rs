@@ -189,9 +189,13 @@ impl GroupCoordinator {
 
     /// The image has changed: `__consumer_offsets` may be there now, or another topic gone.
     pub fn on_metadata(&self, image: &Image, touched: &Touched) {
-        let has_configs = touched.configs.iter().any(|it| it.resource_type != ConfigResourceType::Topic);
-        if touched.image_replaced || touched.features || has_configs {
-            self.apply_consumer_settings(image);
+        let has_changed = |resource_type| touched.configs.iter().any(|it| it.resource_type == resource_type);
+        let has_group_configs = touched.image_replaced || has_changed(ConfigResourceType::Group);
+        if has_group_configs || touched.features || has_changed(ConfigResourceType::Broker) {
+            let defaults = self.consumer_defaults(image);
+            if has_group_configs || defaults != self.shards.settings().consumer {
+                self.apply_consumer_settings(image, defaults);
+            }
         }
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
@@ -224,15 +228,19 @@ impl GroupCoordinator {
         }
     }
 
-    fn apply_consumer_settings(&self, image: &Image) {
+    /// The settings of a group without configs of its own.
+    fn consumer_defaults(&self, image: &Image) -> ConsumerSettings {
         let (in_file, bounds) = &self.assignment_interval_ms;
         let dynamic = kedge_replica::broker_config(image, self.broker_id, "group.consumer.assignment.interval.ms");
         let dynamic = dynamic.and_then(|value| value.trim().parse::<i32>().ok());
-        let defaults = ConsumerSettings {
+        ConsumerSettings {
             assignment_interval_ms: dynamic.unwrap_or(*in_file).max(*bounds.start()).min(*bounds.end()),
             follows_kafka_4: image.features.follows_kafka_4(),
             ..self.shards.settings().consumer
-        };
+        }
+    }
+
+    fn apply_consumer_settings(&self, image: &Image, defaults: ConsumerSettings) {
         let groups = image.configs.by_resource.iter().filter(|(it, _)| it.resource_type == ConfigResourceType::Group);
         let overrides = groups.map(|(group, configs)| (group.resource_name.clone(), defaults.with_configs(configs)));
         let overrides: GroupOverrides = Arc::new(overrides.collect());

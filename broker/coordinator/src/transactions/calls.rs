@@ -7,12 +7,6 @@ use crate::machine::{Producer, TransactionVersion};
 
 /// From here on a producer gets a new id. One more epoch is left for fencing.
 const LAST_EPOCH: i16 = i16::MAX - 1;
-/// For this long after a transaction has ended, a commit of the next epoch without any partition is taken to have overtaken its batches.
-///
-/// The Java producer checks for unsent batches before it locks its queue of requests. Just after a commit, it can therefore send the next
-/// EndTxn first. Apache Kafka is then still writing markers, and answers CONCURRENT_TRANSACTIONS, upon which the producer sends the
-/// batches. Kedge has finished by then, and INVALID_TXN_STATE would be fatal to the producer.
-const EARLY_COMMIT_MS: u64 = 1_000;
 
 /// What may change a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -218,9 +212,6 @@ impl Transaction {
             (Ongoing, false) => self.in_next_epoch(PrepareAbort, wall_ms),
             // The producer does not know whether a leader has added a partition. The new epoch fences such a call.
             (_, false) => Transaction { start_ms: wall_ms, ..self.in_next_epoch(PrepareAbort, wall_ms) },
-            (_, true) if wall_ms.abs_diff(self.update_ms) < EARLY_COMMIT_MS => {
-                return Err(ErrorCode::CONCURRENT_TRANSACTIONS);
-            }
             (_, true) => return Err(ErrorCode::INVALID_TXN_STATE),
         };
         Ok(match fresh_id {
@@ -232,6 +223,11 @@ impl Transaction {
             }
             Some(_) => Decision::Write(Transaction { next_id: fresh_id, ..next }),
         })
+    }
+
+    /// Whether this is the current producer, and no partition has been added in its epoch.
+    pub(super) fn has_nothing_of(&self, producer: Producer) -> bool {
+        self.state != TransactionState::Ongoing && !self.state.is_prepared() && self.check(producer).is_ok()
     }
 
     /// Whether the last transaction was that of this epoch, and was ended by version 2. Kafka does not check the version,

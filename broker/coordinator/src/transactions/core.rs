@@ -82,6 +82,8 @@ struct Entry {
     /// When an open transaction is aborted, or one whose markers are written is completed.
     due_ms: Option<i64>,
     waiting: Option<Box<Waiting>>,
+    /// The last producer epoch in which an EndTxn had to be repeated. See [`Turn::must_be_repeated`].
+    repeated_in: Option<Producer>,
 }
 
 #[derive(Debug)]
@@ -110,7 +112,7 @@ impl Waiting {
 
 impl Entry {
     fn new(transaction: Transaction) -> Entry {
-        Entry { transaction, is_writing: false, due_ms: None, waiting: None }
+        Entry { transaction, is_writing: false, due_ms: None, waiting: None, repeated_in: None }
     }
 
     /// Whether the ID may be forgotten, if that requires its last use to be at or before `used_before_ms`.
@@ -158,7 +160,22 @@ struct Turn<'a> {
 }
 
 impl Turn<'_> {
+    /// Whether this is the first EndTxn of version 2 in an epoch without any partition. It may have overtaken its batches.
+    ///
+    /// The Java producer checks for unsent batches before it locks its queue of requests, so just after a response it can send the next
+    /// EndTxn too early. A commit would then fail fatally. An abort would succeed, and the batches would go into the next transaction.
+    /// After a retriable error, the producer first sends the batches, or discards them for an abort. Apache Kafka usually gives that
+    /// error because it is still writing the last markers. Kedge waits for those instead, so it has to ask for the repetition.
+    fn must_be_repeated(&mut self, call: &Call) -> bool {
+        let Call::EndEpoch { producer, .. } = *call else { return false };
+        let is_empty = !self.entry.is_writing && self.entry.transaction.has_nothing_of(producer);
+        is_empty && self.entry.repeated_in.replace(producer) != Some(producer)
+    }
+
     fn call(&mut self, waiting: Waiting) {
+        if self.must_be_repeated(&waiting.call) {
+            return self.reply(waiting.waiters, Reply::Refused(ErrorCode::CONCURRENT_TRANSACTIONS));
+        }
         let version = TransactionVersion::at_level(self.feature_level);
         match self.entry.transaction.decide(&waiting.call, self.entry.is_writing, version, self.wall_ms) {
             Decision::Refuse(error) => return self.reply(waiting.waiters, Reply::Refused(error)),

@@ -49,7 +49,7 @@
 //! `NobodyVerifies` and `UnseenIsDeleted`.
 //!
 //! A coordinator that has been replaced may not know it, but it cannot commit a write. Every successful call is
-//! therefore written, even if it changes nothing, and so is a verification or a call of version 2 that would fence the producer
+//! therefore written, even if it changes nothing, and so is a verification or a call of version 2 whose refusal is fatal
 //! ([`Call::Confirm`]). From memory alone, it could take the EndTxn of a later transaction for a retry, and report a
 //! commit that never happens.
 //!
@@ -207,9 +207,14 @@ impl TransactionCoordinator {
     pub async fn call(&self, transactional_id: &str, call: Call) -> Reply {
         let is_of_version_2 = matches!(call, Call::Add(_, _, TransactionVersion::V2) | Call::EndEpoch { .. });
         let reply = self.decide(transactional_id, call).await;
-        // With version 2, one transaction under the next coordinator makes this one's epoch outdated.
+        // With version 2, the leaders may already add partitions at the next coordinator, and each transaction there raises the epoch.
         if is_of_version_2
-            && matches!(reply, Reply::Refused(ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_ID_MAPPING))
+            && matches!(
+                reply,
+                Reply::Refused(
+                    ErrorCode::PRODUCER_FENCED | ErrorCode::INVALID_PRODUCER_ID_MAPPING | ErrorCode::INVALID_TXN_STATE
+                )
+            )
             && let unconfirmed @ Reply::Refused(_) = self.decide(transactional_id, Call::Confirm).await
         {
             return unconfirmed;

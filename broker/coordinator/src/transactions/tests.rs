@@ -312,16 +312,26 @@ fn idle_ids_cost_no_timer_and_are_forgotten() {
 }
 
 #[test]
-fn a_commit_that_overtakes_its_batches_can_be_repeated() {
-    use super::{
-        calls::Decision,
-        transaction::{Transaction, TransactionState},
-    };
-    let (producer, version) = ((7, 3), crate::machine::TransactionVersion::V2);
-    let ended =
-        Transaction { producer, version, state: TransactionState::CompleteCommit, ..Transaction::unused(7, 5_000) };
-    let commit = Call::EndEpoch { producer, is_commit: true, fresh_id: None };
-    for (wall_ms, expected) in [(5_001, ErrorCode::CONCURRENT_TRANSACTIONS), (6_000, ErrorCode::INVALID_TXN_STATE)] {
-        assert!(matches!(ended.decide(&commit, false, version, wall_ms), Decision::Refuse(error) if error == expected));
+fn an_end_that_may_have_overtaken_its_batches_is_repeated_once() {
+    for (is_commit, repeated) in [(true, "Refused(INVALID_TXN_STATE"), (false, "write (7, 2) state 3")] {
+        // It arrives while the last markers are written, or long after.
+        for is_waiting in [true, false] {
+            let mut scene = Scene::open_at_2();
+            scene.end_epoch((7, 0), true).stored();
+            match is_waiting {
+                true => scene.end_epoch((7, 1), is_commit).marked().stored(),
+                false => scene.marked().stored().wait(5_000).end_epoch((7, 1), is_commit),
+            };
+            assert!(
+                scene.text.ends_with(
+                    "4 <- Refused(CONCURRENT_TRANSACTIONS (51))
+"
+                ),
+                "{}",
+                scene.text
+            );
+            scene.text.clear();
+            assert!(scene.end_epoch((7, 1), is_commit).text.contains(repeated), "{}", scene.text);
+        }
     }
 }

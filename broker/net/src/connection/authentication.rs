@@ -4,9 +4,12 @@ use std::{sync::LazyLock, time::Duration};
 
 use bytes::Bytes;
 use kedge_protocol::{
-    ApiKey, ErrorCode, Request,
+    ApiKey, ErrorCode, Message, Request,
     header::RequestHeader,
-    messages::{SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse},
+    messages::{
+        ApiVersionsRequest, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
+        SaslHandshakeRequest, SaslHandshakeResponse,
+    },
     wire::Encoder,
 };
 use kedge_security::sasl::{
@@ -97,10 +100,8 @@ impl Connection {
                 Framing::Requests => {
                     let (header, mut input) = read_header(frame).map_err(|invalid| Ended::Refused(invalid.0))?;
                     if header.api_key != ApiKey::SASL_AUTHENTICATE {
-                        return Err(Ended::Refused(format!(
-                            "unexpected {} request during SASL authentication",
-                            header.api_key
-                        )));
+                        let reason = format!("unexpected {} request during SASL authentication", header.api_key);
+                        return Err(self.turn_away(sasl, illegal_state(&header), reason).await);
                     }
                     let request: SaslAuthenticateRequest = parse(&header, &mut input)?;
                     (Some(header), request.auth_bytes)
@@ -280,6 +281,20 @@ fn session_lifetime(login: &Login, session_max: Option<Duration>, now_ms: i64) -
     let proof =
         login.expires_at_ms.map(|end_ms| Duration::from_millis(end_ms.saturating_sub(now_ms).max(0).unsigned_abs()));
     proof.into_iter().chain(session_max).min()
+}
+
+/// The response to a request in the middle of the exchange. Only the requests that may come before it get one.
+fn illegal_state(header: &RequestHeader) -> Handled {
+    let error_code = ErrorCode::ILLEGAL_SASL_STATE.0;
+    match (header.api_key, header.api_version) {
+        (ApiKey::API_VERSIONS, 0..=ApiVersionsRequest::MAX_VERSION) => {
+            answer::<ApiVersionsRequest>(header, ApiVersionsResponse { error_code, ..Default::default() })
+        }
+        (ApiKey::SASL_HANDSHAKE, 0..=SaslHandshakeRequest::MAX_VERSION) => {
+            answer::<SaslHandshakeRequest>(header, SaslHandshakeResponse { error_code, ..Default::default() })
+        }
+        _ => Handled::Nothing,
+    }
 }
 
 fn parse<R: Request>(header: &RequestHeader, input: &mut kedge_protocol::wire::Decoder) -> Result<R, Ended> {

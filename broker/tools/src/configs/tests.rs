@@ -54,18 +54,18 @@ fn entities_are_named_in_either_form() {
         Action::Describe(entity) => entity,
         other => panic!("{line}: {other:?}"),
     };
-    assert_eq!(entity("--entity-type topics"), Entity::EveryTopic);
-    assert_eq!(entity("--topic t"), Entity::Topic("t".to_owned()));
-    assert_eq!(entity("--entity-type topics --entity-name t"), Entity::Topic("t".to_owned()));
-    assert_eq!(entity("--client-metrics s"), Entity::Subscription("s".to_owned()));
-    assert_eq!(entity("--entity-type client-metrics"), Entity::EverySubscription);
+    assert_eq!(entity("--entity-type topics"), Entity::Every(Named::Topic));
+    assert_eq!(entity("--topic t"), Entity::One(Named::Topic, "t".to_owned()));
+    assert_eq!(entity("--entity-type topics --entity-name t"), Entity::One(Named::Topic, "t".to_owned()));
+    assert_eq!(entity("--client-metrics s"), Entity::One(Named::Subscription, "s".to_owned()));
+    assert_eq!(entity("--entity-type client-metrics"), Entity::Every(Named::Subscription));
     assert_eq!(entity("--entity-type brokers"), Entity::EveryBroker);
     assert_eq!(entity("--entity-type brokers --entity-default"), Entity::BrokerDefault);
     assert_eq!(entity("--broker-defaults"), Entity::BrokerDefault);
     assert_eq!(entity("--broker 3"), Entity::Broker(3));
-    assert_eq!(entity("--group g"), Entity::Group("g".to_owned()));
-    assert_eq!(entity("--entity-type groups --entity-name g"), Entity::Group("g".to_owned()));
-    assert_eq!(entity("--entity-type groups"), Entity::EveryGroup);
+    assert_eq!(entity("--group g"), Entity::One(Named::Group, "g".to_owned()));
+    assert_eq!(entity("--entity-type groups --entity-name g"), Entity::One(Named::Group, "g".to_owned()));
+    assert_eq!(entity("--entity-type groups"), Entity::Every(Named::Group));
     for line in ["--entity-type groups", "--group g --topic t", "--group g --user ann"] {
         assert!(action(&format!("--alter --add-config a=b {line}")).is_err(), "{line}");
     }
@@ -131,8 +131,8 @@ fn a_description_has_kafkas_lines() {
         config("secret", None, 1, &[]),
     ];
     let text = [
-        describe_entity(&Entity::Topic("t".to_owned()), &configs, false),
-        describe_entity(&Entity::Topic("t".to_owned()), &configs, true),
+        describe_entity(&Entity::One(Named::Topic, "t".to_owned()), &configs, false),
+        describe_entity(&Entity::One(Named::Topic, "t".to_owned()), &configs, true),
         describe_entity(&Entity::Broker(1), &[], false),
         describe_entity(&Entity::BrokerDefault, &[], true),
     ];

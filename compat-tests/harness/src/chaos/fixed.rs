@@ -214,17 +214,7 @@ impl FixedSchedule {
         if self.layout == Layout::Combined {
             commands.voters = servers.iter().map(|it| (it.id, it.config().address_of("CONTROLLER"))).collect();
         }
-        Nodes {
-            scenario: SCENARIO,
-            network,
-            zookeeper,
-            servers,
-            migration_configs: Vec::new(),
-            commands,
-            secrets: None,
-            damage_targets: Vec::new(),
-            roles: Default::default(),
-        }
+        Nodes { zookeeper, ..Nodes::new(SCENARIO, network, servers, commands) }
     }
 
     fn server(&self, config: KafkaConfig) -> Server {

@@ -37,7 +37,22 @@ pub(super) struct Nodes<'a> {
     pub(super) roles: BTreeMap<Node, i32>,
 }
 
-impl Nodes<'_> {
+impl<'a> Nodes<'a> {
+    /// Nodes without ZooKeeper and without security.
+    pub(super) fn new(scenario: Scenario, network: &'a Network, servers: Vec<Server>, commands: Commands) -> Self {
+        Nodes {
+            scenario,
+            network,
+            zookeeper: None,
+            servers,
+            migration_configs: Vec::new(),
+            commands,
+            secrets: None,
+            damage_targets: Vec::new(),
+            roles: BTreeMap::new(),
+        }
+    }
+
     pub(super) fn brokers(&self) -> &[Server] {
         &self.servers[..self.scenario.brokers]
     }

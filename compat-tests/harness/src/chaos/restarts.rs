@@ -26,15 +26,7 @@ const WRONG_RUN_TIME: Duration = Duration::from_secs(3);
 impl Run<'_> {
     pub(super) fn restart(&mut self, restart: &Restart) -> Checked<()> {
         match restart {
-            Restart::Brokers(planned, brokers) => {
-                let roles = self.nodes.assign_roles(self.state);
-                self.say(&format!("  {roles}"));
-                brokers.iter().try_for_each(|broker| {
-                    let id = self.nodes.roles[broker];
-                    let setup = self.broker_setup(id, *planned)?;
-                    self.restart_safely(id, setup)
-                })
-            }
+            Restart::Brokers(planned, brokers) => self.restart_each(brokers, |run, id| run.broker_setup(id, *planned)),
             Restart::OnKedge(nodes) => self.change_program(nodes, Program::Kedge),
             Restart::OnApache4(nodes) => self.change_program(nodes, APACHE_4),
             Restart::NewRelease => self.upgrade(),
@@ -58,14 +50,19 @@ impl Run<'_> {
         }
     }
 
-    fn change_program(&mut self, nodes: &[Node], program: Program) -> Checked<()> {
+    /// Restarts the nodes in this order, each with the setup that `setup_of` gives for its ID.
+    fn restart_each(&mut self, nodes: &[Node], setup_of: impl Fn(&mut Self, i32) -> Checked<Setup>) -> Checked<()> {
         let roles = self.nodes.assign_roles(self.state);
         self.say(&format!("  {roles}"));
         nodes.iter().try_for_each(|node| {
-            let server = self.nodes.server_of(*node);
-            let (id, setup) = (server.id, Setup { program, ..server.setup.clone() });
+            let id = self.nodes.roles[node];
+            let setup = setup_of(self, id)?;
             self.restart_safely(id, setup)
         })
+    }
+
+    fn change_program(&mut self, nodes: &[Node], program: Program) -> Checked<()> {
+        self.restart_each(nodes, |run, id| Ok(Setup { program, ..run.nodes.server(id).setup.clone() }))
     }
 
     fn broker_setup(&mut self, id: i32, planned: Planned) -> Checked<Setup> {

@@ -87,15 +87,10 @@ impl<'a> Nodes<'a> {
             config.properties().write(&files.zookeeper_file).unwrap();
         }
         let mut nodes = Nodes {
-            scenario,
-            network,
             zookeeper: configs.zookeeper,
-            servers,
             migration_configs: configs.brokers,
-            commands,
             secrets,
-            damage_targets: Vec::new(),
-            roles: Default::default(),
+            ..Nodes::new(scenario, network, servers, commands)
         };
         nodes.start_brokers()?;
         nodes.start_controllers()?;

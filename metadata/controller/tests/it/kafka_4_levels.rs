@@ -5,7 +5,7 @@ use kedge_controller::{
     activation::{self, LogState},
     brokers::{self, HeartbeatRequest},
     configs::{self, ConfigChange, ConfigOperation, ResourceChanges},
-    controllers,
+    controllers, cordon,
     features::{self, FeatureUpdate, QuorumFeatures, UpgradeType},
     topics::{CreateTopicsRequest, create_topics},
 };
@@ -41,6 +41,18 @@ impl Cluster {
         let decision = self.quietly(|context, _| configs::incremental_alter_configs(context, &request, false));
         let clears = decision.records().any(|record| matches!(record, Record::Metadata(MetadataRecord::ClearElr(_))));
         decision.response[0].result.clone().map(|()| clears)
+    }
+
+    /// Sets `cordoned.log.dirs` of broker 2.
+    fn set_cordon(&mut self, value: &str) -> ConfigResource {
+        let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: "2".to_owned() };
+        let replacement = [(resource.clone(), vec![("cordoned.log.dirs".to_owned(), Some(value.to_owned()))])];
+        self.quietly(|context, _| configs::alter_configs(context, &replacement, false))
+            .response
+            .remove(0)
+            .result
+            .unwrap();
+        resource
     }
 
     fn min_isr(&self, name: &str) -> Option<&str> {
@@ -267,6 +279,18 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_new_replica() {
     assert_eq!(create(&mut cluster), [ErrorCode::INVALID_REPLICATION_FACTOR, ErrorCode::INVALID_REPLICA_ASSIGNMENT]);
     assert_eq!(cordon(&mut cluster, Some(Vec::new())), 1);
     assert_eq!(create(&mut cluster), []);
+
+    cluster.set_cordon("*");
+    assert_eq!(create(&mut cluster), [ErrorCode::INVALID_REPLICATION_FACTOR, ErrorCode::INVALID_REPLICA_ASSIGNMENT]);
+}
+
+#[test]
+fn a_client_of_the_controller_can_cordon_no_new_path() {
+    let mut cluster = Cluster::with_elr(1..=2, 1);
+    let broker = cluster.set_cordon("/a,/b");
+    let values = ["", "*", "/b", "/b, /a", "/c", "/a,/c", "/a,*"];
+    let allowed = values.map(|value| cordon::check_direct_change(&cluster.image, &broker, value).is_ok());
+    assert_eq!(allowed, [true, true, true, true, false, false, false]);
 }
 
 #[test]

@@ -201,6 +201,21 @@ async fn a_broker_checks_thread_counts_before_it_forwards() {
 }
 
 #[tokio::test]
+async fn no_change_leaves_a_cleaner_thread_too_little_memory() {
+    let node = TestNode::kraft().await;
+    for (resource_name, name, value, expected) in [
+        ("1", "log.cleaner.dedupe.buffer.size", "1000", ErrorCode::INVALID_REQUEST),
+        ("", "log.cleaner.dedupe.buffer.size", "2000000", ErrorCode::NONE),
+        ("1", "log.cleaner.threads", "2", ErrorCode::INVALID_REQUEST),
+        ("1", "log.cleaner.dedupe.buffer.size", "4000000", ErrorCode::NONE),
+        ("", "log.cleaner.threads", "2", ErrorCode::NONE),
+    ] {
+        let response = node.ask(1, &requests::set_config(4, resource_name, name, value)).await.expect("served");
+        assert_eq!(ErrorCode(response.responses[0].error_code), expected, "{name}={value}");
+    }
+}
+
+#[tokio::test]
 async fn admin_requests_with_many_short_names_are_served_up_to_one_mebibyte() {
     let node = TestNode::kraft().await;
     let resource = |number: i32| incremental_alter_configs_request::AlterConfigsResource {

@@ -2,7 +2,6 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 
-use kedge_protocol::messages::ApiVersionsRequest;
 use kedge_security::{
     Secret,
     sasl::{
@@ -142,7 +141,9 @@ async fn an_unauthenticated_client_is_not_served() {
 
     let mut distracted = open(&network).await;
     assert_eq!(handshake(&mut distracted, 1, "PLAIN").await.unwrap(), 0);
-    assert!(call_on(&mut distracted, 0, &ApiVersionsRequest::default()).await.is_err());
+    let versions = call_on(&mut distracted, 0, &ApiVersionsRequest::default()).await.unwrap();
+    assert_eq!((versions.error_code, versions.api_keys.len()), (ErrorCode::ILLEGAL_SASL_STATE.0, 0));
+    assert!(is_closed(&mut distracted).await);
 }
 
 /// CVE-2022-34917: an unauthenticated client could make the broker allocate any amount of memory.

@@ -41,17 +41,7 @@ impl<'a> Nodes<'a> {
         }
         let mut commands = commands(site, network, &scenario, secrets.as_ref(), &servers, String::new());
         commands.cluster_id = TEST_CLUSTER_ID.to_owned();
-        let mut nodes = Nodes {
-            scenario,
-            network,
-            zookeeper: None,
-            servers,
-            migration_configs: Vec::new(),
-            commands,
-            secrets,
-            damage_targets: Vec::new(),
-            roles: Default::default(),
-        };
+        let mut nodes = Nodes { secrets, ..Nodes::new(scenario, network, servers, commands) };
         nodes.servers.iter_mut().for_each(Server::start);
         nodes.servers.iter_mut().try_for_each(Server::wait_until_started)?;
         nodes.authorize_workload()?;

@@ -342,6 +342,8 @@
   tests:
     - DescribeConsumerGroupTest#testDescribeConsumerGroupWithoutLeaders
     - MetadataRequestTest#testReplicaDownResponse[2]
+    - TransactionsTest#testBumpTransactionalEpochWithTV2Disabled
+    - TransactionsTest#testBumpTransactionalEpochWithTV2Enabled
 
 - kind: not-run
   reason: The test needs share groups or streams groups.

@@ -227,7 +227,7 @@ impl Transaction {
 
     /// Whether this is the current producer, and no partition has been added in its epoch.
     pub(super) fn has_nothing_of(&self, producer: Producer) -> bool {
-        self.state != TransactionState::Ongoing && !self.state.is_prepared() && self.check(producer).is_ok()
+        self.state.is_over() && self.check(producer).is_ok()
     }
 
     /// Whether the last transaction was that of this epoch, and was ended by version 2. Kafka does not check the version,

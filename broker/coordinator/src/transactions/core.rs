@@ -121,8 +121,7 @@ impl Entry {
     /// need a marker. An ID with a write in flight is in use.
     fn is_expired(&self, used_before_ms: i64) -> bool {
         let Transaction { state, update_ms, .. } = self.transaction;
-        let is_over = state != TransactionState::Ongoing && !state.is_prepared();
-        is_over && !self.is_writing && update_ms <= used_before_ms
+        state.is_over() && !self.is_writing && update_ms <= used_before_ms
     }
 
     fn deadline_ms(&self) -> Option<i64> {

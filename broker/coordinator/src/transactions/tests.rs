@@ -322,14 +322,7 @@ fn an_end_that_may_have_overtaken_its_batches_is_repeated_once() {
                 true => scene.end_epoch((7, 1), is_commit).marked().stored(),
                 false => scene.marked().stored().wait(5_000).end_epoch((7, 1), is_commit),
             };
-            assert!(
-                scene.text.ends_with(
-                    "4 <- Refused(CONCURRENT_TRANSACTIONS (51))
-"
-                ),
-                "{}",
-                scene.text
-            );
+            assert!(scene.text.ends_with("4 <- Refused(CONCURRENT_TRANSACTIONS (51))\n"), "{}", scene.text);
             scene.text.clear();
             assert!(scene.end_epoch((7, 1), is_commit).text.contains(repeated), "{}", scene.text);
         }

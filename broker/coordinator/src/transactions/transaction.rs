@@ -58,6 +58,11 @@ impl TransactionState {
     pub fn is_prepared(self) -> bool {
         matches!(self, TransactionState::PrepareCommit | TransactionState::PrepareAbort)
     }
+
+    /// No transaction is open, and none still needs markers.
+    pub(super) fn is_over(self) -> bool {
+        self != TransactionState::Ongoing && !self.is_prepared()
+    }
 }
 
 /// A transactional id's producer, and its present or last transaction.

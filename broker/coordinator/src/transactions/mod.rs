@@ -59,8 +59,8 @@
 //! delays beyond the end of its transaction acts on the next one.
 //! Verification is skipped if it is turned off, or if the coordinator is Apache Kafka before 3.6. As in Kafka, a
 //! verification succeeds from memory, so a replaced coordinator can admit a late batch of a transaction that its
-//! successor has ended. From ten seconds after it has loaded its log, a coordinator takes a partition that its metadata
-//! lacks for deleted, and skips its marker.
+//! successor has ended. It also refuses from memory an ID that only its successor knows. From ten seconds after it has
+//! loaded its log, a coordinator takes a partition that its metadata lacks for deleted, and skips its marker.
 
 mod calls;
 pub mod core;

@@ -7,13 +7,13 @@ use kedge_config_schema::{
 };
 use kedge_metadata_state::{
     Authority, BrokerId, ErrorCode, Image, apache_4,
-    image::{ConfigResource, ConfigResourceType, MIN_INSYNC_REPLICAS, is_true},
+    image::{CORDONED_LOG_DIRS, ConfigResource, ConfigResourceType, MIN_INSYNC_REPLICAS, is_true},
     records::ConfigRecord,
     undo,
 };
 
 use crate::{
-    ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject, client_metrics, elr,
+    ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject, client_metrics, cordon, elr,
     group_configs::{self, GROUP_CONFIGS},
     limits, tiered_storage, topic_name, zookeeper_limits,
 };
@@ -79,21 +79,30 @@ pub struct AlterConfigsResult {
     pub result: ApiResult<()>,
 }
 
+/// What holds for all resources of a request.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct AlterOptions {
+    /// The changes are only checked.
+    pub validate_only: bool,
+    /// A client has sent the request to the controller, so no broker has checked it.
+    pub is_direct: bool,
+}
+
 /// IncrementalAlterConfigs (key 44): one unit and one result per resource; a resource is changed as a whole or not at
 /// all.
 pub fn incremental_alter_configs(
     context: &mut Context<'_>,
     resources: &[ResourceChanges],
-    validate_only: bool,
+    options: AlterOptions,
 ) -> Decision<Vec<AlterConfigsResult>> {
-    alter(context, resources.iter().map(|it| (&it.resource, it.changes.clone())), validate_only)
+    alter(context, resources.iter().map(|it| (&it.resource, it.changes.clone())), options)
 }
 
 /// AlterConfigs (key 33): the configs given replace all of the resource's; those not named are deleted.
 pub fn alter_configs(
     context: &mut Context<'_>,
     resources: &[(ConfigResource, ReplacementConfigs)],
-    validate_only: bool,
+    options: AlterOptions,
 ) -> Decision<Vec<AlterConfigsResult>> {
     let image = context.image;
     let changes = resources.iter().map(|(resource, configs)| {
@@ -110,13 +119,13 @@ pub fn alter_configs(
             implied.map(|name| ConfigChange { name: name.clone(), operation: ConfigOperation::Delete, value: None });
         (resource, set.chain(delete).collect())
     });
-    alter(context, changes, validate_only)
+    alter(context, changes, options)
 }
 
 fn alter<'a>(
     context: &Context<'_>,
     resources: impl Iterator<Item = (&'a ConfigResource, Vec<ConfigChange>)>,
-    validate_only: bool,
+    options: AlterOptions,
 ) -> Decision<Vec<AlterConfigsResult>> {
     let resources: Vec<_> = resources.collect();
     let mut times_named: BTreeMap<&ConfigResource, usize> = BTreeMap::new();
@@ -127,11 +136,11 @@ fn alter<'a>(
     for (resource, changes) in &resources {
         let result = match times_named.insert(resource, 0) {
             Some(0) | None => continue,
-            Some(1) => alter_resource(context, resource, changes),
+            Some(1) => alter_resource(context, resource, changes, options.is_direct),
             Some(_) => Err(ApiError::new(ErrorCode::INVALID_REQUEST, "the request names this resource twice")),
         };
         let result = result.map(|records| {
-            if records.is_empty() || validate_only {
+            if records.is_empty() || options.validate_only {
                 return;
             }
             if records.iter().any(|record| record.name == MIN_INSYNC_REPLICAS) {
@@ -150,6 +159,7 @@ fn alter_resource(
     context: &Context<'_>,
     resource: &ConfigResource,
     changes: &[ConfigChange],
+    is_direct: bool,
 ) -> ApiResult<Vec<ConfigRecord>> {
     let image = context.image;
     check_resource(image, context.settings, resource)?;
@@ -167,6 +177,9 @@ fn alter_resource(
         if let Some(value) = &value {
             apache_4::check_config(image, &change.name, value)
                 .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why.to_string()))?;
+            if is_direct && change.name == CORDONED_LOG_DIRS {
+                cordon::check_direct_change(image, resource, value)?;
+            }
         }
         if change.name == MIN_INSYNC_REPLICAS {
             elr::check_change(image, resource, value.as_deref())?;
@@ -240,12 +253,26 @@ pub fn check_thread_count(
     if !config_schema::THREAD_COUNTS.contains(&name) {
         return Ok(());
     }
-    let dynamic = |resource_name| image.configs.get(ConfigResourceType::Broker, resource_name)?.get(name).cloned();
-    let default = broker_config(name).map(|key| key.default.to_owned());
-    let inherited = dynamic("").filter(|_| !resource_name.is_empty()).or_else(|| file?.get(name).cloned().or(default));
-    let before = dynamic(resource_name).or_else(|| inherited.clone());
-    config_schema::validate_thread_count(name, before, value.map(str::to_owned).or(inherited))
+    let with = |change| broker_value(image, file, resource_name, name, change).map(str::to_owned);
+    config_schema::validate_thread_count(name, with(None), with(Some((resource_name, value))))
         .map_err(invalid_broker_config)
+}
+
+/// The value of a config on the broker with the resource name `broker`: its override, the cluster's default, its `file`, or Kafka's
+/// default. Without a file, only a dynamic value is known. `change` has a resource name, and the value that it is about to get.
+pub fn broker_value<'a>(
+    image: &'a Image,
+    file: Option<&'a BTreeMap<String, String>>,
+    broker: &str,
+    name: &str,
+    change: Option<(&str, Option<&'a str>)>,
+) -> Option<&'a str> {
+    let dynamic = |resource_name: &str| match change {
+        Some((changed, value)) if changed == resource_name => value,
+        _ => image.configs.get(ConfigResourceType::Broker, resource_name)?.get(name).map(String::as_str),
+    };
+    let in_file = || file?.get(name).map(String::as_str).or(broker_config(name).map(|key| key.default));
+    dynamic(broker).or_else(|| dynamic("")).or_else(in_file)
 }
 
 /// Checks a value that a topic is to get.

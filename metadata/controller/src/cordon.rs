@@ -27,7 +27,7 @@ pub(crate) fn check_not_cordoned(image: &Image, broker_id: BrokerId) -> ApiResul
 
 /// Checks a value of `cordoned.log.dirs` that a client has sent straight to the controller. Only the broker knows its paths, so the value
 /// may name no new one. `*` needs no check.
-pub fn check_direct_change(image: &Image, resource: &ConfigResource, value: &str) -> ApiResult<()> {
+pub(crate) fn check_direct_change(image: &Image, resource: &ConfigResource, value: &str) -> ApiResult<()> {
     if !is_supported(image) || resource.resource_type != ConfigResourceType::Broker || value.trim() == "*" {
         return Ok(());
     }

@@ -5,10 +5,10 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use kedge_config_schema::{THREAD_COUNTS, broker_config, list_parts, validate_cleaner_memory};
+use kedge_config_schema::{THREAD_COUNTS, list_parts, validate_cleaner_memory};
 use kedge_controller::{
     ApiError,
-    configs::{ConfigOperation, check_thread_count},
+    configs::{ConfigOperation, broker_value, check_thread_count},
 };
 use kedge_metadata_state::{
     Image,
@@ -135,13 +135,10 @@ fn starved_cleaner(
     if !changes.contains_key(CLEANER_THREADS) && !changes.contains_key(CLEANER_BUFFER) {
         return None;
     }
+    let own_name = broker.broker_id.to_string();
     let after = |name: &str| {
-        let at = |level: &str| match changes.get(name).filter(|_| level.is_empty() == resource_name.is_empty()) {
-            Some(changed) => *changed,
-            None => image.configs.get(ConfigResourceType::Broker, level)?.get(name).map(String::as_str),
-        };
-        let in_file = broker.config.static_configs.get(name).map(String::as_str);
-        let value = at(&broker.broker_id.to_string()).or(at("")).or(in_file).unwrap_or(broker_config(name)?.default);
+        let change = changes.get(name).map(|value| (resource_name, *value));
+        let value = broker_value(image, Some(&broker.config.static_configs), &own_name, name, change)?;
         // The controller refuses what is not a number.
         value.trim().parse::<i64>().ok()
     };

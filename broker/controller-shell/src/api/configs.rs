@@ -1,7 +1,7 @@
 //! IncrementalAlterConfigs (44) and AlterConfigs (33) on the controller.
 
-use kedge_controller::{ApiError, ApiResult, Context, Decision, configs, cordon};
-use kedge_metadata_state::image::{CORDONED_LOG_DIRS, ConfigResource, ConfigResourceType};
+use kedge_controller::{ApiError, Context, Decision, configs};
+use kedge_metadata_state::image::{ConfigResource, ConfigResourceType};
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
     dispatch::Answer,
@@ -48,22 +48,17 @@ pub async fn incremental_alter_configs(
     let mut refused = Vec::new();
     let mut asked = Vec::new();
     for named in &request.resources {
-        let adding = [configs::ConfigOperation::Set as i8, configs::ConfigOperation::Append as i8];
-        let cordon =
-            named.configs.iter().find(|it| it.name == CORDONED_LOG_DIRS && adding.contains(&it.config_operation));
         let resource = resource(&context, named.resource_type, &named.resource_name);
-        let resource = check_cordon(&controller, &context, resource, cordon.and_then(|it| it.value.clone())).await;
         match resource.and_then(|it| changes(it, &named.configs)) {
             Ok(changes) => asked.push(changes),
             Err(error) => refused.push((named.resource_type, named.resource_name.clone(), error)),
         }
     }
-    let validate_only = request.validate_only;
-    let may_write = !validate_only && !asked.is_empty();
-    let decided = decide(&controller, may_write, move |context| {
-        configs::incremental_alter_configs(context, &asked, validate_only)
-    })
-    .await;
+    let options = configs::AlterOptions { validate_only: request.validate_only, is_direct: !context.is_forwarded };
+    let may_write = !options.validate_only && !asked.is_empty();
+    let decided =
+        decide(&controller, may_write, move |context| configs::incremental_alter_configs(context, &asked, options))
+            .await;
     let results = match decided {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
@@ -102,9 +97,7 @@ pub(crate) async fn alter_configs(
     let mut refused = Vec::new();
     let mut asked = Vec::new();
     for named in &request.resources {
-        let cordon = named.configs.iter().find(|it| it.name == CORDONED_LOG_DIRS).and_then(|it| it.value.clone());
-        let resource = resource(&context, named.resource_type, &named.resource_name);
-        match check_cordon(&controller, &context, resource, cordon).await {
+        match resource(&context, named.resource_type, &named.resource_name) {
             Ok(resource) => {
                 let configs = named.configs.iter().map(|config| (config.name.clone(), config.value.clone()));
                 asked.push((resource, configs.collect::<Vec<_>>()));
@@ -112,10 +105,9 @@ pub(crate) async fn alter_configs(
             Err(error) => refused.push((named.resource_type, named.resource_name.clone(), error)),
         }
     }
-    let validate_only = request.validate_only;
-    let may_write = !validate_only && !asked.is_empty();
-    let decided =
-        decide(&controller, may_write, move |context| configs::alter_configs(context, &asked, validate_only)).await;
+    let options = configs::AlterOptions { validate_only: request.validate_only, is_direct: !context.is_forwarded };
+    let may_write = !options.validate_only && !asked.is_empty();
+    let decided = decide(&controller, may_write, move |context| configs::alter_configs(context, &asked, options)).await;
     let results = match decided {
         Ok(results) => results,
         Err(error) => return request.refused(error.error_code(), &error.to_string()).into(),
@@ -124,21 +116,6 @@ pub(crate) async fn alter_configs(
         alter_configs_response::AlterConfigsResourceResponse { error_code, error_message, resource_type, resource_name }
     });
     AlterConfigsResponse { responses: answers.collect(), ..Default::default() }.into()
-}
-
-/// The resource, unless the request adds a cordoned directory to it that no broker has checked.
-async fn check_cordon(
-    controller: &ControllerHandle,
-    context: &RequestContext,
-    resource: ApiResult<ConfigResource>,
-    added: Option<String>,
-) -> ApiResult<ConfigResource> {
-    let resource = resource?;
-    let Some(value) = added.filter(|_| !context.is_forwarded) else { return Ok(resource) };
-    let checked = controller.decide(move |context, _| {
-        Decision::unchanged(cordon::check_direct_change(context.image, &resource, &value).map(|()| resource.clone()))
-    });
-    checked.await.map_err(|error| ApiError::new(error.error_code(), error.to_string()))?
 }
 
 /// Type, name, code and text of every resource: those decided, then those refused before.

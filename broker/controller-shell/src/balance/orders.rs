@@ -8,7 +8,9 @@
 use std::{collections::BTreeMap, fmt::Display, str::FromStr};
 
 use kedge_balance::{BalanceSettings, report::BalanceResponse};
-use kedge_controller::configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs};
+use kedge_controller::configs::{
+    AlterOptions, ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs,
+};
 use kedge_metadata_state::{
     BrokerId, Image, TopicIdPartition,
     image::{ConfigResource, ConfigResourceType, configs::CORDONED_LOG_DIRS},
@@ -153,7 +155,9 @@ fn change(resource_name: impl Display, key: &str, value: Option<&str>) -> Resour
 }
 
 async fn alter(controller: &ControllerHandle, changes: Vec<ResourceChanges>, done: String) -> BalanceResponse {
-    let decided = controller.decide(move |context, _| incremental_alter_configs(context, &changes, false)).await;
+    let decided = controller
+        .decide(move |context, _| incremental_alter_configs(context, &changes, AlterOptions::default()))
+        .await;
     let results = match decided {
         Ok(results) => results,
         Err(error) => return BalanceResponse::Refused(error.to_string()),

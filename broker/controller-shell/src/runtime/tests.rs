@@ -7,7 +7,7 @@ use kedge_clock::ManualClock;
 use kedge_controller::{
     ApiResult, Random, Settings,
     brokers::{self, HeartbeatReply, HeartbeatRequest, RegisterBrokerRequest},
-    configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
+    configs::{AlterOptions, ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
     topics,
 };
 use kedge_metadata_state::{
@@ -476,7 +476,10 @@ async fn configure(world: &World, name: &str, value: &str) {
     let resource = ConfigResource { resource_type: ConfigResourceType::Topic, resource_name: "old".to_owned() };
     let change = ConfigChange { name: name.to_owned(), operation: ConfigOperation::Set, value: Some(value.to_owned()) };
     let changes = [ResourceChanges { resource, changes: vec![change] }];
-    let altered = world.handle.decide(move |context, _| incremental_alter_configs(context, &changes, false)).await;
+    let altered = world
+        .handle
+        .decide(move |context, _| incremental_alter_configs(context, &changes, AlterOptions::default()))
+        .await;
     assert!(altered.expect("decided")[0].result.is_ok());
 }
 

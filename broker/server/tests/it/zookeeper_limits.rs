@@ -166,7 +166,10 @@ fn configs_fit_their_znode() {
         };
         let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: String::new() };
         let changes = [configs::ResourceChanges { resource, changes: vec![change] }];
-        cluster.decide(|context| configs::incremental_alter_configs(context, &changes, false)).remove(0).result
+        cluster
+            .decide(|context| configs::incremental_alter_configs(context, &changes, configs::AlterOptions::default()))
+            .remove(0)
+            .result
     });
 }
 

@@ -1,8 +1,8 @@
 //! IncrementalAlterConfigs, AlterConfigs, and which value holds.
 
 use kedge_controller::configs::{
-    AlterConfigsResult, ConfigChange, ConfigOperation, ResourceChanges, alter_configs, effective_topic_config,
-    incremental_alter_configs,
+    AlterConfigsResult, AlterOptions, ConfigChange, ConfigOperation, ResourceChanges, alter_configs,
+    effective_topic_config, incremental_alter_configs,
 };
 use kedge_controller::features::{FeatureUpdate, UpgradeType, update_features};
 use kedge_controller::{Decision, limits};
@@ -52,7 +52,7 @@ fn alter(
     changes: Vec<ConfigChange>,
 ) -> Decision<Vec<AlterConfigsResult>> {
     let resources = [ResourceChanges { resource, changes }];
-    cluster.run(title, |context, _| incremental_alter_configs(context, &resources, false))
+    cluster.run(title, |context, _| incremental_alter_configs(context, &resources, AlterOptions::default()))
 }
 
 #[test]
@@ -175,9 +175,12 @@ fn a_bad_resource_does_not_hold_the_others_up() {
         ResourceChanges { resource: broker("1"), changes: vec![] },
         ResourceChanges { resource: broker("1"), changes: vec![] },
     ];
-    let decision = cluster.quietly(|context, _| incremental_alter_configs(context, &resources, true));
+    let decision = cluster.quietly(|context, _| {
+        incremental_alter_configs(context, &resources, AlterOptions { validate_only: true, is_direct: false })
+    });
     assert!(decision.is_empty(), "validate only");
-    let decision = cluster.quietly(|context, _| incremental_alter_configs(context, &resources, false));
+    let decision =
+        cluster.quietly(|context, _| incremental_alter_configs(context, &resources, AlterOptions::default()));
     assert_eq!(decision.units.len(), 1);
     let is_ok: Vec<_> = decision.response.iter().map(|it| it.result.is_ok()).collect();
     assert_eq!(is_ok, [false, true, false]);
@@ -193,11 +196,11 @@ fn alter_configs_replaces_everything() {
     let value = |text: &str| Some(text.to_owned());
     let replacement =
         [(topic("t"), vec![("retention.ms".to_owned(), value("2")), ("preallocate".to_owned(), value("true"))])];
-    cluster.run("replace", |context, _| alter_configs(context, &replacement, false));
+    cluster.run("replace", |context, _| alter_configs(context, &replacement, AlterOptions::default()));
     let replacement = [(topic("t"), vec![("retention.ms".to_owned(), None)])];
-    cluster.run("a null value", |context, _| alter_configs(context, &replacement, false));
+    cluster.run("a null value", |context, _| alter_configs(context, &replacement, AlterOptions::default()));
     let replacement = [(topic("t"), vec![])];
-    cluster.run("replace by nothing", |context, _| alter_configs(context, &replacement, false));
+    cluster.run("replace by nothing", |context, _| alter_configs(context, &replacement, AlterOptions::default()));
     assert!(cluster.image.configs.topic("t").is_none());
     insta::assert_snapshot!(cluster.transcript);
 }
@@ -289,7 +292,7 @@ fn group_configs_are_validated_against_the_controllers_bounds() {
     assert_eq!(alter_group(&mut cluster, "g", set(HEARTBEAT, "45000")), Ok(()));
     assert_eq!(alter_group(&mut cluster, "g", delete(SESSION)), Err(ErrorCode::INVALID_CONFIG));
     let replacement = [(resource(ConfigResourceType::Group, "g"), Vec::new())];
-    cluster.quietly(|context, _| alter_configs(context, &replacement, false));
+    cluster.quietly(|context, _| alter_configs(context, &replacement, AlterOptions::default()));
     assert!(cluster.image.configs.by_resource.is_empty());
 }
 

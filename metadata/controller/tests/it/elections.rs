@@ -3,7 +3,7 @@
 use kedge_controller::{
     Decision, Election,
     brokers::{fence_one_stale_broker, heartbeat},
-    configs::{AlterConfigsResult, incremental_alter_configs},
+    configs::{AlterConfigsResult, AlterOptions, incremental_alter_configs},
     election::{ElectLeadersRequest, calls_for_unclean_elections, elect_leaders, elect_unclean_leaders},
     limits,
     rebalance::rebalance_leaders,
@@ -35,7 +35,9 @@ fn return_of(cluster: &mut Cluster, broker_id: i32) {
 }
 
 fn set_unclean(cluster: &mut Cluster, topic_name: &str) -> Decision<Vec<AlterConfigsResult>> {
-    cluster.quietly(|context, _| incremental_alter_configs(context, &unclean_elections(topic_name, true), false))
+    cluster.quietly(|context, _| {
+        incremental_alter_configs(context, &unclean_elections(topic_name, true), AlterOptions::default())
+    })
 }
 
 #[test]

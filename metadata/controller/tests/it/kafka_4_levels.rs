@@ -4,8 +4,8 @@ use kedge_controller::{
     ApiResult, acls,
     activation::{self, LogState},
     brokers::{self, HeartbeatRequest},
-    configs::{self, ConfigChange, ConfigOperation, ResourceChanges},
-    controllers, cordon,
+    configs::{self, AlterOptions, ConfigChange, ConfigOperation, ResourceChanges},
+    controllers,
     features::{self, FeatureUpdate, QuorumFeatures, UpgradeType},
     topics::{CreateTopicsRequest, create_topics},
 };
@@ -38,7 +38,8 @@ impl Cluster {
             ConfigChange { name: "min.insync.replicas".to_owned(), operation, value: value.map(str::to_owned) };
         let resource = ConfigResource { resource_type, resource_name: name.to_owned() };
         let request = [ResourceChanges { resource, changes: vec![change] }];
-        let decision = self.quietly(|context, _| configs::incremental_alter_configs(context, &request, false));
+        let decision =
+            self.quietly(|context, _| configs::incremental_alter_configs(context, &request, AlterOptions::default()));
         let clears = decision.records().any(|record| matches!(record, Record::Metadata(MetadataRecord::ClearElr(_))));
         decision.response[0].result.clone().map(|()| clears)
     }
@@ -47,7 +48,7 @@ impl Cluster {
     fn set_cordon(&mut self, value: &str) -> ConfigResource {
         let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: "2".to_owned() };
         let replacement = [(resource.clone(), vec![("cordoned.log.dirs".to_owned(), Some(value.to_owned()))])];
-        self.quietly(|context, _| configs::alter_configs(context, &replacement, false))
+        self.quietly(|context, _| configs::alter_configs(context, &replacement, AlterOptions::default()))
             .response
             .remove(0)
             .result
@@ -288,9 +289,17 @@ fn a_broker_whose_directories_are_all_cordoned_gets_no_new_replica() {
 fn a_client_of_the_controller_can_cordon_no_new_path() {
     let mut cluster = Cluster::with_elr(1..=2, 1);
     let broker = cluster.set_cordon("/a,/b");
+    let mut allowed = |operation, value: &str| {
+        let change = ConfigChange { name: "cordoned.log.dirs".to_owned(), operation, value: Some(value.to_owned()) };
+        let request = [ResourceChanges { resource: broker.clone(), changes: vec![change] }];
+        let options = AlterOptions { validate_only: true, is_direct: true };
+        let decision = cluster.quietly(|context, _| configs::incremental_alter_configs(context, &request, options));
+        decision.response[0].result.is_ok()
+    };
     let values = ["", "*", "/b", "/b, /a", "/c", "/a,/c", "/a,*"];
-    let allowed = values.map(|value| cordon::check_direct_change(&cluster.image, &broker, value).is_ok());
-    assert_eq!(allowed, [true, true, true, true, false, false, false]);
+    assert_eq!(values.map(|value| allowed(ConfigOperation::Set, value)), [true, true, true, true, false, false, false]);
+    assert_eq!(["/a", "/c", "*"].map(|value| allowed(ConfigOperation::Append, value)), [true, false, false]);
+    assert!(allowed(ConfigOperation::Subtract, "/a"));
 }
 
 #[test]

@@ -228,8 +228,9 @@ fn a_partition_whose_isr_has_grown_waits_no_more() {
 #[test]
 fn a_topic_that_allows_unclean_elections_waits_only_for_active_brokers() {
     let mut case = Case::after_an_outage(&[3]);
-    case.cluster
-        .quietly(|context, _| configs::incremental_alter_configs(context, &unclean_elections("t", true), false));
+    case.cluster.quietly(|context, _| {
+        configs::incremental_alter_configs(context, &unclean_elections("t", true), configs::AlterOptions::default())
+    });
     assert_eq!(case.compare(0, &[(1, -1, 0)]), Err(vec![3]));
     assert_eq!(case.compare(0, &[(1, -1, 0), (3, 0, 40)]), Ok(3));
 }
@@ -279,7 +280,9 @@ impl Case {
         let mut request = unclean_elections("t", true);
         let change = &mut request[0].changes[0];
         (change.name, change.value) = ("min.insync.replicas".to_owned(), Some(value.to_owned()));
-        self.cluster.quietly(|context, _| configs::incremental_alter_configs(context, &request, false));
+        self.cluster.quietly(|context, _| {
+            configs::incremental_alter_configs(context, &request, configs::AlterOptions::default())
+        });
         self.cluster.quietly(|context, _| kedge_controller::eligibility::end_outdated(context));
     }
 

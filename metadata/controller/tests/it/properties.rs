@@ -6,7 +6,7 @@ use kedge_controller::{
     Context, Decision, Election, Random,
     activation::{LogState, activate},
     brokers::{broker_down, broker_up, controlled_shutdown, fence_one_stale_broker, heartbeat, register_broker},
-    configs::incremental_alter_configs,
+    configs::{AlterOptions, incremental_alter_configs},
     deletion::{TopicDeletions, TopicSelector, delete_topics},
     election::{ElectLeadersRequest, elect_leaders, elect_unclean_leaders},
     isr::{AlterPartitionChange, AlterPartitionRequest, AlterPartitionTopic, TopicReference, alter_partition},
@@ -156,7 +156,7 @@ impl Watched {
     fn some_config(&mut self) {
         let resource_name = format!("topic{}", below(&mut self.random, 6));
         let resources = unclean_elections(&resource_name, below(&mut self.random, 2) == 0);
-        self.check(|context, _| incremental_alter_configs(context, &resources, false));
+        self.check(|context, _| incremental_alter_configs(context, &resources, AlterOptions::default()));
         let broker_epoch = self.cluster.broker_epoch(0);
         self.check(|context, _| allocate_producer_ids(context, 0, broker_epoch));
     }

@@ -11,7 +11,7 @@ use kedge_config::{DESCRIPTIONS, Effect, effect, key_spec, keys, old_spellings, 
 use kedge_config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, topic_config};
 use kedge_controller::{
     Context, Random,
-    configs::{ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
+    configs::{AlterOptions, ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
     group_configs::GROUP_CONFIGS,
 };
 use kedge_log::LogConfig;
@@ -54,7 +54,11 @@ fn try_dynamic(node: &TestNode, broker: &str, name: &str) -> Outcome {
         resource: ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: broker.to_owned() },
         changes: vec![ConfigChange { name: name.to_owned(), operation: ConfigOperation::Set, value: value.clone() }],
     };
-    if incremental_alter_configs(&mut context, &[request], true).response[0].result.is_err() {
+    if incremental_alter_configs(&mut context, &[request], AlterOptions { validate_only: true, is_direct: false })
+        .response[0]
+        .result
+        .is_err()
+    {
         return Outcome::Rejected;
     }
     let resource_type = ConfigResourceType::Broker as i8;

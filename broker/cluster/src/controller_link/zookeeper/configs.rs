@@ -69,8 +69,8 @@ impl ZooKeeperLink {
                 Err(error) => refused.push(refusal(named.resource_type, named.resource_name, error)),
             }
         }
-        let decide =
-            |context: &mut Context<'_>| configs::incremental_alter_configs(context, &asked, request.validate_only);
+        let options = configs::AlterOptions { validate_only: request.validate_only, is_direct: false };
+        let decide = |context: &mut Context<'_>| configs::incremental_alter_configs(context, &asked, options);
         let resources = asked.iter().map(|changes| changes.resource.clone()).collect();
         let answers = self.decide_and_write(resources, decide).await.into_iter().chain(refused);
         let responses = answers.map(|answered| {
@@ -97,7 +97,8 @@ impl ZooKeeperLink {
                 Err(error) => refused.push(refusal(named.resource_type, named.resource_name, error)),
             }
         }
-        let decide = |context: &mut Context<'_>| configs::alter_configs(context, &asked, request.validate_only);
+        let options = configs::AlterOptions { validate_only: request.validate_only, is_direct: false };
+        let decide = |context: &mut Context<'_>| configs::alter_configs(context, &asked, options);
         let resources = asked.iter().map(|(resource, _)| resource.clone()).collect();
         let answers = self.decide_and_write(resources, decide).await.into_iter().chain(refused);
         let responses = answers.map(|answered| {

@@ -15,7 +15,8 @@
 //! That needs a minimum which is not above the leader's. The controller therefore reads it only from the metadata,
 //! never from its own file, and assumes 1 if it finds none. A broker's own value is forbidden. A change of the value
 //! clears the ELR of each partition that has an ISR, before or with the change. A partition without an ISR has no leader
-//! and commits nothing, so it keeps its ELR. Kafka clears that too, and then needs an unclean election.
+//! and commits nothing, so it keeps its ELR. Kafka clears that too, and then needs an unclean election. At a minimum of 1
+//! it keeps only one member: an Apache Kafka controller would leave the others in the ELR while the elected one commits alone.
 //!
 //! # No minimum is lowered
 //!
@@ -28,7 +29,7 @@
 use std::collections::BTreeMap;
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, Image, TopicIdPartition,
+    BrokerId, ErrorCode, Image, Record, TopicIdPartition,
     image::{
         BrokerRegistration, ConfigResource, ConfigResourceType, MIN_INSYNC_REPLICAS, PartitionImage,
         topics::{NO_LEADER_CHANGE, is_same_list},
@@ -124,16 +125,30 @@ pub(crate) fn with_clearing(
     if image.features.has_elr() && partitions().all(|(_, (_, partition))| !partition.isr.is_empty()) {
         records.push(ClearElrRecord { topic_name: topic_name.to_owned() }.into());
     } else {
-        let outdated = partitions().filter(|(_, (_, it))| !it.isr.is_empty() && !it.elr.is_empty() && it.can_change());
-        units.extend(outdated.map(|(topic_id, (&partition_id, _))| {
-            let eligible_leader_replicas = Some(Vec::new());
+        let after = image.with_records(records.iter().cloned().map(Record::from)).expect("config records always fit");
+        units.extend(partitions().filter_map(|(topic_id, (&partition_id, partition))| {
+            let kept = kept_elr(partition, || minimum(&after, &image.topics.by_id[&topic_id].name));
+            let is_changed = kept.len() < partition.elr.len() && partition.can_change();
+            let eligible_leader_replicas = Some(kept);
             let record =
                 PartitionChangeRecord { topic_id, partition_id, eligible_leader_replicas, ..Default::default() };
-            partition_unit(TopicIdPartition { topic_id, partition_id }, record)
+            is_changed.then(|| partition_unit(TopicIdPartition { topic_id, partition_id }, record))
         }));
     }
     units.push(DecisionUnit::new(Subject::Config(resource.clone()), records));
     units
+}
+
+/// The members of the ELR that stay when the minimum changes.
+fn kept_elr(partition: &PartitionImage, new_minimum: impl FnOnce() -> usize) -> Vec<BrokerId> {
+    if !partition.isr.is_empty() {
+        return Vec::new();
+    }
+    if new_minimum() > 1 {
+        return partition.elr.clone();
+    }
+    let last_leader = partition.last_leader().filter(|leader| partition.elr.contains(leader));
+    Vec::from_iter(last_leader.or(partition.elr.first().copied()))
 }
 
 /// The records that must accompany the enabling of the feature. The error says why it could change a broker's minimum.

@@ -193,7 +193,10 @@ fn reassign(
     };
     let change = PartitionChange::new(image, at, partition).reassign(target);
     let stays = |member: &BrokerId| target.contains(member) || origin.contains(member);
-    if partition.electable().iter().any(stays) {
+    // Without an ISR, the controller learns only when a broker returns whether it has crashed, so any of these may have the only copy.
+    let keeps_candidates =
+        !partition.isr.is_empty() || partition.elr.iter().chain(&partition.last_known_elr).all(stays);
+    if keeps_candidates && partition.electable().iter().any(stays) {
         return Ok(change.build());
     }
     // Only replicas that the earlier request was adding have all the records.

@@ -163,13 +163,27 @@ fn a_change_of_the_minimum_clears_the_elr_only_where_a_leader_could_commit() {
         assert_eq!(cluster.set_min_isr(resource, Some("2")), Ok(true));
         assert_eq!(cluster.state(), "1 [1, 2] [] []");
         cluster.fence(&[2, 1]);
-        assert_eq!(cluster.set_min_isr(resource, Some("1")), Ok(false));
+        assert_eq!(cluster.set_min_isr(resource, Some("3")), Ok(false));
         cluster.restart_kedge(2, true);
-        assert_eq!(cluster.state(), "2 [2] [] []");
+        assert_eq!(cluster.state(), "2 [2] [1] []");
     }
     let mut cluster = with_topic(2);
     for (resource, value) in [("", None), ("1", Some("2"))] {
         assert_eq!(cluster.set_min_isr(resource, value).unwrap_err().error_code, ErrorCode::INVALID_CONFIG);
+    }
+}
+
+/// An Apache Kafka controller removes only the elected replica from the ELR, and that one would commit records without the others.
+#[test]
+fn a_minimum_of_one_leaves_one_eligible_replica() {
+    for resource in ["t", ""] {
+        let mut cluster = with_topic(2);
+        cluster.fence(&[3, 1, 2]);
+        assert_eq!(cluster.state(), "-1 [] [1, 2] [2]");
+        cluster.set_min_isr(resource, Some("1")).unwrap();
+        assert_eq!(cluster.state(), "-1 [] [2] [2]");
+        cluster.restart_kedge(2, true);
+        assert_eq!(cluster.state(), "2 [2] [] []");
     }
 }
 

@@ -169,6 +169,22 @@ fn a_cancel_loses_nothing_unless_the_topic_allows_it() {
 }
 
 #[test]
+fn a_partition_without_an_isr_keeps_every_replica_that_may_be_the_complete_one() {
+    for (elr, last_leader) in [(vec![2, 3], 3), (vec![2], 3), (vec![2, 3], 2)] {
+        let mut cluster = Cluster::with_elr(1..=5, 2);
+        cluster.create("t", &[&[1, 2]]);
+        cluster.order("t", 0, Some(&[3, 4])).expect("started");
+        cluster.set_partition("t", 0, |it| {
+            (it.leader, it.isr, it.elr, it.last_known_elr) = (-1, Vec::new(), elr.clone(), vec![last_leader]);
+        });
+        for without_3 in [None, Some([4, 5].as_slice())] {
+            assert_eq!(cluster.order("t", 0, without_3), Err(ErrorCode::INVALID_REPLICA_ASSIGNMENT), "{elr:?}");
+        }
+        assert_eq!(cluster.order("t", 0, Some(&[3, 5])), Ok(()));
+    }
+}
+
+#[test]
 fn a_reassignment_that_is_complete_but_still_open_is_ended() {
     for (dialect, mut cluster) in Cluster::both(1..=4) {
         cluster.create("t", &[&[1, 2], &[1, 2]]);

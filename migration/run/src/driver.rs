@@ -264,7 +264,9 @@ impl<'a> Driver<'a> {
             ids.retain(|id| observed.returns_to_original(*id, self.settings.options.until));
         }
         let mut warnings: Vec<(String, Vec<BrokerId>)> = Vec::new();
-        for (id, output) in self.hosts.check(&ids, check)? {
+        let outputs = self.hosts.check(&ids, check)?;
+        self.check_releases_of_kafka_4(&outputs)?;
+        for (id, output) in outputs {
             self.operator.show_service(id, &self.name_and_host(id), &output.service);
             match output.retention.map_or(Ok(()), |next| self.check_running_retention(id, &observed.nodes[&id], &next))
             {

@@ -287,6 +287,8 @@ pub struct TaskOutput {
     pub text: String,
     pub warnings: Vec<String>,
     pub java: JavaNeeds,
+    /// The release of Apache Kafka 4 that a check has started, such as `4.4`.
+    pub kafka_4_release: Option<String>,
     /// That of the node's next file, from the checks before its first restart.
     pub retention: Option<Retention>,
     pub service: ServiceView,

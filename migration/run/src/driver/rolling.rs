@@ -3,7 +3,7 @@
 //! The hosts are asked first, because the cluster may not answer while an interrupted operation has a node stopped.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
@@ -39,8 +39,7 @@ use super::{
 };
 use crate::{
     directory::Directory,
-    inventory::Service,
-    protocol::{SESSION_TIMEOUT, Task, VERSION},
+    protocol::{SESSION_TIMEOUT, Task, TaskOutput, VERSION},
 };
 
 /// The operation that the hosts have stored, if the command continues it, or else a new one. It changes nothing.
@@ -125,28 +124,28 @@ impl Driver<'_> {
         let needs_facts = self.procedure.upgrades_apache_3()
             || (self.procedure.target == Target::Apache4 && self.cluster(true)?.phase < Phase::HandedOver);
         let facts = needs_facts.then(|| self.facts_for_apache_4()).transpose()?;
-        if facts.is_some() {
-            self.check_release_of_kafka_4(id)?;
-        }
         self.prepare_restart(id, Task::Stage(facts.map(Box::new)))
     }
 
-    /// Apache Kafka does not start at a `metadata.version` of a later release. A pod does not have that program yet.
-    fn check_release_of_kafka_4(&mut self, id: BrokerId) -> Result<(), Failure> {
-        let levels = self.runtime.block_on(levels_of_voters(&self.cluster.places, self.procedure));
-        let versions = levels.filter(|(name, _)| name == METADATA_VERSION_FEATURE);
-        let version = versions.filter_map(|(_, level)| MetadataVersion::from_level(level)).max();
-        let Some(version) = version.filter(|version| *version > MetadataVersion::KAFKA_3_9) else { return Ok(()) };
-        if matches!(self.hosts.assignments()[&id].host.service, Service::Pod) {
+    /// Apache Kafka does not start at a `metadata.version` of a later release. `outputs` are those of the hosts' checks.
+    pub(super) fn check_releases_of_kafka_4(&self, outputs: &BTreeMap<BrokerId, TaskOutput>) -> Result<(), Failure> {
+        if self.procedure.target != Target::Apache4 || outputs.values().all(|output| output.kafka_4_release.is_none()) {
             return Ok(());
         }
-        let release = self.task(id, Task::ReadVersion)?;
-        match MetadataVersion::from_release(&release).is_some_and(|highest| highest < version) {
-            true => Err(failed(format!(
+        let levels = self.runtime.block_on(levels_of_voters(&self.cluster.places, self.procedure));
+        let versions = levels.filter(|(name, _)| name == METADATA_VERSION_FEATURE);
+        let Some(version) = versions.filter_map(|(_, level)| MetadataVersion::from_level(level)).max() else {
+            return Ok(());
+        };
+        let mut releases = outputs.iter().filter_map(|(id, output)| Some((id, output.kafka_4_release.as_deref()?)));
+        match releases
+            .find(|(_, release)| MetadataVersion::from_release(release).is_some_and(|highest| highest < version))
+        {
+            Some((id, release)) => Err(failed(format!(
                 "Apache Kafka {release} on {} cannot run at the cluster's metadata.version, {version}. Install a later release.",
-                self.procedure.node_name(id)
+                self.procedure.node_name(*id)
             ))),
-            false => Ok(()),
+            None => Ok(()),
         }
     }
 

@@ -57,7 +57,7 @@ impl StatefulSet {
         let inventory = &self.workload.inventory;
         if inventory.kafka_4_image.is_some() {
             let home = inventory.kafka_4_home.to_string_lossy();
-            java_needs(&outputs).iter().try_for_each(|needs| trial.check_kafka_4(&home, needs))?;
+            trial.check_kafka_4(&home, &mut outputs)?;
             if let Some(id) = ids.first().filter(|_| outputs.is_empty()) {
                 outputs.entry(*id).or_default().warnings.push(ONLY_VERSION_CHECKED.to_owned());
             }

@@ -1,14 +1,16 @@
 //! Tries the new images in a temporary pod, which has the brokers' user, variables and scheduling, but none of their data.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     time::{Duration, Instant},
 };
 
+use kedge_metadata_state::BrokerId;
 use kedge_plan::world::Failure;
 use serde_json::{Value, json};
 
 use super::{
+    checks::java_needs,
     installation::Installation,
     kubectl::{Kubectl, Shell},
     objects::{Lifecycle, is_provided, items, lifecycle, named, text},
@@ -16,7 +18,7 @@ use super::{
 };
 use crate::{
     kafka_4_image,
-    protocol::{JavaNeeds, VERSION},
+    protocol::{TaskOutput, VERSION},
 };
 
 const KEDGE: &str = "kedge";
@@ -180,9 +182,18 @@ impl<'a> TrialPod<'a> {
         Installation::read(&self.kedge())
     }
 
-    pub(super) fn check_kafka_4(&self, home: &str, needs: &JavaNeeds) -> Result<(), Failure> {
+    /// Checks the image for what each broker needs, and adds its release to their outputs.
+    pub(super) fn check_kafka_4(
+        &self,
+        home: &str,
+        outputs: &mut BTreeMap<BrokerId, TaskOutput>,
+    ) -> Result<(), Failure> {
         let shell = self.shell(KAFKA_4);
-        kafka_4_image::check(&|script, arguments| shell.text(script, arguments), home, needs).map(drop)
+        for needs in java_needs(outputs) {
+            let release = kafka_4_image::check(&|script, arguments| shell.text(script, arguments), home, &needs)?;
+            outputs.values_mut().for_each(|output| output.kafka_4_release = Some(release.clone()));
+        }
+        Ok(())
     }
 
     fn shell(&self, container: &'static str) -> Shell<'_> {

@@ -12,7 +12,6 @@ use serde_json::Value;
 
 use super::{
     StatefulSet,
-    checks::java_needs,
     images::{TrialPod, check_original_images},
     objects::{items, named, pod_facts},
     operation::RollingSet,
@@ -138,7 +137,7 @@ impl StatefulSet {
         self.warn_of_copies(&copied, &mut outputs);
         if let Some(trial) = trial.filter(|_| *change == Change::Move { to: Target::Apache4 }) {
             let home = inventory.kafka_4_home.to_string_lossy();
-            java_needs(&outputs).iter().try_for_each(|needs| trial.check_kafka_4(&home, needs))?;
+            trial.check_kafka_4(&home, &mut outputs)?;
         }
         let note = new_image.map(|image| format!("The template gets the image {image}."));
         outputs.values_mut().for_each(|output| output.service.notes.extend(note.clone()));

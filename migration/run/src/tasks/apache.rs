@@ -86,6 +86,7 @@ pub(super) fn check_kafka_4_for(job: &Job, file: &Path, output: &mut TaskOutput)
     let (home, version) = (&job.assignment.host.kafka_4_home, check_kafka_4(job)?);
     plugins::check(job, Setup::Apache4, home, file)?;
     output.service.notes.push(format!("{} is Apache Kafka {version}, and its JVM starts.", home.display()));
+    output.kafka_4_release = Some(version);
     Ok(())
 }
 

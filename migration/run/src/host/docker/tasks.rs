@@ -95,6 +95,7 @@ impl Tasks<'_> {
         if let Some(image) = self.kafka_4_image {
             let version = self.ask_kafka_4(|shell, home| kafka_4_image::check(shell, home, &output.java))?;
             output.service.notes.push(format!("{image} is Apache Kafka {version}, and its JVM starts."));
+            output.kafka_4_release = Some(version);
         }
         Ok(output)
     }

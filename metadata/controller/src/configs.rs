@@ -177,8 +177,8 @@ fn alter_resource(
         if let Some(value) = &value {
             apache_4::check_config(image, &change.name, value)
                 .map_err(|why| ApiError::new(ErrorCode::INVALID_CONFIG, why.to_string()))?;
-            if is_direct && change.name == CORDONED_LOG_DIRS {
-                cordon::check_direct_change(image, resource, value)?;
+            if change.name == CORDONED_LOG_DIRS {
+                cordon::check_change(image, resource, value, is_direct)?;
             }
         }
         if change.name == MIN_INSYNC_REPLICAS {

@@ -25,10 +25,19 @@ pub(crate) fn check_not_cordoned(image: &Image, broker_id: BrokerId) -> ApiResul
     Err(ApiError::new(ErrorCode::INVALID_REPLICA_ASSIGNMENT, why))
 }
 
-/// Checks a value of `cordoned.log.dirs` that a client has sent straight to the controller. Only the broker knows its paths, so the value
-/// may name no new one. `*` needs no check.
-pub(crate) fn check_direct_change(image: &Image, resource: &ConfigResource, value: &str) -> ApiResult<()> {
-    if !is_supported(image) || resource.resource_type != ConfigResourceType::Broker || value.trim() == "*" {
+/// Checks the value that `cordoned.log.dirs` is to get. Only the broker knows its paths, so a request that a client has sent straight to
+/// the controller (`is_direct`) may name no new one.
+pub(crate) fn check_change(image: &Image, resource: &ConfigResource, value: &str, is_direct: bool) -> ApiResult<()> {
+    if resource.resource_type != ConfigResourceType::Broker || value.trim() == "*" {
+        return Ok(());
+    }
+    // An Apache Kafka broker would then apply none of its dynamic configs.
+    if list_parts(value).any(|part| part == "*") {
+        let why =
+            format!("{CORDONED_LOG_DIRS} is either * or a list of log directories, but it would become {value:.255}");
+        return Err(ApiError::new(ErrorCode::INVALID_REQUEST, why));
+    }
+    if !is_direct || !is_supported(image) {
         return Ok(());
     }
     let present = image.configs.by_resource.get(resource).and_then(|configs| configs.get(CORDONED_LOG_DIRS));

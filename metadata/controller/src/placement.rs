@@ -26,7 +26,9 @@ pub enum PlacementError {
     #[error("the replication factor {0} is not positive")]
     NotPositive(i16),
     /// There are not as many brokers.
-    #[error("the replication factor {replication_factor} is above the number of registered brokers, {brokers}")]
+    #[error(
+        "the replication factor {replication_factor} is above the {brokers} brokers that are neither shutting down nor cordoned"
+    )]
     TooFewBrokers {
         /// Asked for.
         replication_factor: i16,

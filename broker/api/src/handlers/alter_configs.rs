@@ -3,7 +3,7 @@
 //! The controller decides both. As in Kafka, the broker first checks what depends on its own properties file: the thread counts, the
 //! cleaner's memory and the cordoned directories. It changes its log levels by itself.
 
-use std::{collections::BTreeMap, path::Path, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_config_schema::{THREAD_COUNTS, list_parts, validate_cleaner_memory};
 use kedge_controller::{
@@ -147,8 +147,11 @@ fn starved_cleaner(
 }
 
 /// The refusal of a `cordoned.log.dirs` that is neither `*` nor a list of this broker's log directories.
+///
+/// They must be spelled as in `log.dirs`. An Apache Kafka broker that finds any other value applies none of its dynamic configs.
 fn unknown_directory(broker: &Broker, value: &str) -> Option<ApiError> {
-    let is_known = |part: &&str| value.trim() == "*" || broker.config.log_dirs.iter().any(|dir| dir == Path::new(part));
+    let is_known =
+        |part: &&str| value.trim() == "*" || broker.config.log_dirs.iter().any(|dir| dir.as_os_str() == *part);
     let unknown = list_parts(value).find(|part| !is_known(part))?;
     let why = format!(
         "Invalid entry in {CORDONED_LOG_DIRS}: {unknown:.255}. All cordoned log dirs must be entries of log.dirs or log.dir."

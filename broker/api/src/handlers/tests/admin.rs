@@ -1,5 +1,6 @@
 //! Requests that the controller decides, as a client of a broker sees them.
 
+use kedge_controller::configs::ConfigOperation;
 use kedge_net::lines_for_test::LinesForTest;
 use kedge_protocol::messages::{elect_leaders_request::TopicPartitions, *};
 
@@ -212,6 +213,24 @@ async fn no_change_leaves_a_cleaner_thread_too_little_memory() {
     ] {
         let response = node.ask(1, &requests::set_config(4, resource_name, name, value)).await.expect("served");
         assert_eq!(ErrorCode(response.responses[0].error_code), expected, "{name}={value}");
+    }
+}
+
+#[tokio::test]
+async fn only_a_cordon_that_apache_kafka_accepts_is_stored() {
+    let node = TestNode::kraft().await;
+    let directory = node.services.config.log_dirs[0].display().to_string();
+    for (operation, value, expected) in [
+        (ConfigOperation::Set, format!("{directory}/"), ErrorCode::INVALID_REQUEST),
+        (ConfigOperation::Set, directory.clone(), ErrorCode::NONE),
+        (ConfigOperation::Append, "*".to_owned(), ErrorCode::INVALID_REQUEST),
+        (ConfigOperation::Set, "*".to_owned(), ErrorCode::NONE),
+        (ConfigOperation::Append, directory.clone(), ErrorCode::INVALID_REQUEST),
+    ] {
+        let mut request = requests::set_config(4, "1", "cordoned.log.dirs", &value);
+        request.resources[0].configs[0].config_operation = operation as i8;
+        let response = node.ask(1, &request).await.expect("served");
+        assert_eq!(ErrorCode(response.responses[0].error_code), expected, "{operation:?} {value}");
     }
 }
 

@@ -308,7 +308,9 @@ impl ControllerLink for OwnController {
         Ok(ProducerIdBlock { first_producer_id: 0, size: 1000 })
     }
     async fn admin(&self, context: &RequestContext, body: Bytes) -> Result<Bytes, LinkError> {
-        match self.0.handle(context.clone(), Decoder::new(body)).await {
+        let mut forwarded = context.clone();
+        forwarded.is_forwarded = self.forwards();
+        match self.0.handle(forwarded, Decoder::new(body)).await {
             Handled::Reply(reply) => response_body(context, reply),
             other => Err(LinkError::Unknown(format!("{other:?}"))),
         }

@@ -22,7 +22,7 @@ use kedge_net::{
 use kedge_protocol::{
     ErrorCode, Uuid,
     messages::{
-        CreatePartitionsRequest, CreateTopicsRequest, MetadataRequest, MetadataResponse,
+        CreatePartitionsRequest, CreateTopicsRequest, DescribeLogDirsRequest, MetadataRequest, MetadataResponse,
         create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic},
         create_topics_request::{CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig},
         metadata_request::MetadataRequestTopic,
@@ -119,6 +119,8 @@ struct Running {
     topic_id: Option<Uuid>,
     partitions: BTreeSet<i32>,
     tasks: JoinSet<()>,
+    /// The brokers that accept no new replica.
+    cordoned: BTreeSet<BrokerId>,
 }
 
 impl Canary {
@@ -163,11 +165,13 @@ impl Canary {
         let (cluster, topic) = self.describe(address).await?;
         let brokers: BTreeMap<BrokerId, String> =
             cluster.brokers.iter().map(|it| (it.node_id, kedge_config::address(&it.host, it.port))).collect();
-        let racks = cluster.brokers.iter().map(|it| (it.node_id, it.rack.as_deref())).collect();
+        let usable = cluster.brokers.iter().filter(|it| !running.cordoned.contains(&it.node_id));
+        let racks: BTreeMap<BrokerId, Option<&str>> = usable.map(|it| (it.node_id, it.rack.as_deref())).collect();
         let controller = brokers.get(&cluster.controller_id).ok_or(CanaryError::Unknown("controller"));
         if topic.error_code == ErrorCode::UNKNOWN_TOPIC_OR_PARTITION.0 {
-            let replicas = missing_partitions(&racks, &BTreeSet::new(), REPLICATION_FACTOR.min(brokers.len()));
-            return self.create_topic(controller?, replicas).await;
+            let replicas = missing_partitions(&racks, &BTreeSet::new(), REPLICATION_FACTOR.min(racks.len()));
+            let result = self.create_topic(controller?, replicas).await;
+            return self.learn_of_cordons(result, &brokers, running).await;
         }
         CanaryError::check("Metadata", topic.error_code)?;
 
@@ -191,8 +195,37 @@ impl Canary {
         };
         match missing_partitions(&racks, &preferred_leaders, replication_factor) {
             missing if missing.is_empty() => Ok(()),
-            missing => self.add_partitions(controller?, topic.partitions.len(), missing).await,
+            missing => {
+                let result = self.add_partitions(controller?, topic.partitions.len(), missing).await;
+                self.learn_of_cordons(result, &brokers, running).await
+            }
         }
+    }
+
+    /// A refused assignment is no error if a newly found cordon explains it. The next round then leaves that broker out.
+    async fn learn_of_cordons(
+        &self,
+        result: Result<(), CanaryError>,
+        brokers: &BTreeMap<BrokerId, String>,
+        running: &mut Running,
+    ) -> Result<(), CanaryError> {
+        if !matches!(result, Err(CanaryError::Refused { code: ErrorCode::INVALID_REPLICA_ASSIGNMENT, .. })) {
+            return result;
+        }
+        let known = running.cordoned.len();
+        for (id, address) in brokers {
+            if self.is_cordoned(address).await == Some(true) {
+                running.cordoned.insert(*id);
+            }
+        }
+        if running.cordoned.len() > known { Ok(()) } else { result }
+    }
+
+    /// Whether all log directories of a broker are cordoned, if it says so.
+    async fn is_cordoned(&self, address: &str) -> Option<bool> {
+        let request = DescribeLogDirsRequest { topics: Some(Vec::new()) };
+        let response = self.connect(address).await.ok()?.call_newest(5..=5, &request, REQUEST_TIMEOUT).await.ok()?;
+        Some(!response.results.is_empty() && response.results.iter().all(|directory| directory.is_cordoned))
     }
 
     async fn connect(&self, address: &str) -> Result<NodeConnection, CanaryError> {

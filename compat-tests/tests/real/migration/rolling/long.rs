@@ -129,3 +129,20 @@ fn a_new_cluster_moves_only_to_a_release_that_has_its_levels() {
     cluster.rolling(&format!("move --to kedge {flags}"), 0, "is complete");
     assert_eq!(cluster.tool("topics --list").success().unwrap().trim(), "orders");
 }
+
+#[test]
+fn the_canary_writes_beside_a_cordoned_broker() {
+    let site = TestSite::new("rolling-cordon").unwrap();
+    let shape = Shape { n_zookeeper_servers: 0, n_controllers: 1, n_brokers: 3 };
+    let nodes = ClusterBuilder::new(&site, Route::KRaft, shape).configure();
+    let directories = nodes.brokers[2].properties().get("log.dirs").unwrap().to_owned();
+    let cluster = start(&site, nodes.controllers, nodes.brokers);
+    let cordon = format!("configs --alter --broker 3 --add-config cordoned.log.dirs=[{directories}]");
+    run_tool(&site, &cluster.bootstrap, &cordon);
+    wait_for("the cordon", || {
+        let output = cluster.tool("topics --create --topic refused --replica-assignment 3");
+        cluster.tool("topics --delete --if-exists --topic refused");
+        (output.stdout + &output.stderr).contains("cordoned")
+    });
+    cluster.rolling("restart --nodes 1", 0, " records · 0 lost");
+}

@@ -68,8 +68,14 @@ impl Reconfiguration {
 
     async fn begin_removal(&self, id: i32, directory_id: Uuid, deadline: Instant) -> Outcome<Permit> {
         let permit = self.begin(deadline).await?;
-        check_removal(&self.committed_voters()?, id, directory_id, |other| self.reaches(other))?;
-        Ok(permit)
+        // A new leader has not heard from every voter yet, and no leader has heard from one that has just started.
+        let last_check = deadline.min(Instant::now() + self.config().timeouts.silence);
+        loop {
+            match check_removal(&self.committed_voters()?, id, directory_id, |other| self.reaches(other)) {
+                Err(VoterChangeError::NotReady(_)) if Instant::now() < last_check => sleep(self.retry_interval()).await,
+                checked => return checked.map(|()| permit),
+            }
+        }
     }
 
     pub(super) async fn remove_follower(&self, id: i32, directory_id: Uuid, deadline: Instant) -> Outcome {

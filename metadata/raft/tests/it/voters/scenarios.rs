@@ -288,6 +288,20 @@ async fn a_voter_with_a_new_disk_counts_only_after_it_was_removed_and_added() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_removal_waits_for_a_voter_that_is_just_starting() {
+    let mut quorum = Quorum::formatted(&[1, 2, 3]).await;
+    let starting = follower(&quorum).await;
+    quorum.kill(starting).await;
+    sleep(SECOND * 5).await;
+    let leader = quorum.leader().await;
+    let removal = quorum.removal(6 - starting - leader.node_id()).await;
+    let (removed, ()) = tokio::join!(leader.change_voters(removal, SECOND * 10), quorum.start(starting));
+    assert_eq!(removed, Ok(()));
+    quorum.check().await;
+    quorum.stop().await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_voter_that_was_removed_while_cut_off_becomes_an_observer_despite_its_term() {
     for wait in [Duration::ZERO, SECOND * 10] {
         let mut quorum = Quorum::formatted(&[1, 2, 3]).await;

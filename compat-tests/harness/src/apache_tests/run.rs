@@ -44,7 +44,7 @@ pub struct Run<'a> {
     pub suite: &'static Suite,
     /// Each is `Class` or `Class#method`, with a class of `classes.txt`.
     pub tests: &'a [&'a str],
-    /// How many classes run at the same time.
+    /// How many classes run at the same time. The [timed](Suite::is_timed) ones run first, and at most one on each core.
     pub jvms: u8,
     /// Tests Apache Kafka itself, and expects every test to pass.
     pub against_apache: bool,
@@ -67,32 +67,36 @@ impl Run<'_> {
         }
         let output = site.unique_directory("results").unwrap();
         let expected = self.suite.expected_failures();
-        let plan = self.write_plan(site, &output, &expected);
         let class_path = self.build(site);
 
-        let start = |(index, name): (usize, &String)| {
-            let temporary = site.unique_directory(name).unwrap();
-            let command = runner(self.suite, &class_path, &plan, &temporary);
-            ManagedProcess::spawn(site, name, network.host(index).command(command)).unwrap()
-        };
-        let jvms: Vec<ManagedProcess> = names.iter().enumerate().map(start).collect();
         let deadline = Instant::now() + RUN_DEADLINE;
-        for mut jvm in jvms {
-            let status = jvm.wait_for_exit(deadline.saturating_duration_since(Instant::now())).unwrap();
-            assert!(status.success(), "{} ended with {status}", jvm.name());
+        let (timed, others): (Vec<&str>, Vec<&str>) = self.tests.iter().partition(|test| self.suite.is_timed(test));
+        let cores = std::thread::available_parallelism().unwrap().get();
+        for (tests, jvms) in [(timed, cores), (others, names.len())].into_iter().filter(|(tests, _)| !tests.is_empty())
+        {
+            let plan = self.write_plan(site, &tests, &output, &expected);
+            let start = |(index, name): (usize, &String)| {
+                let temporary = site.unique_directory(name).unwrap();
+                let command = runner(self.suite, &class_path, &plan, &temporary);
+                ManagedProcess::spawn(site, name, network.host(index).command(command)).unwrap()
+            };
+            for mut jvm in Vec::from_iter(names.iter().take(jvms).enumerate().map(start)) {
+                let status = jvm.wait_for_exit(deadline.saturating_duration_since(Instant::now())).unwrap();
+                assert!(status.success(), "{} ended with {status}", jvm.name());
+            }
         }
         let expected = if self.against_apache { ExpectedFailures::default() } else { expected };
         Ok(Verdict::of(self.suite, self.tests, &read_results(&output), &expected))
     }
 
     /// Writes the file that `Plan.java` reads.
-    fn write_plan(&self, site: &TestSite, output: &Path, expected: &ExpectedFailures) -> PathBuf {
+    fn write_plan(&self, site: &TestSite, tests: &[&str], output: &Path, expected: &ExpectedFailures) -> PathBuf {
         let with_package =
             |test: &&str| self.suite.qualified(test).unwrap_or_else(|| panic!("classes.txt does not have {test}"));
         let plan = serde_json::json!({
             "kedge": fs::canonicalize(KedgeProcess::binary().unwrap()).unwrap(),
             "output": output,
-            "tests": self.tests.iter().map(with_package).collect::<Vec<_>>(),
+            "tests": tests.iter().map(with_package).collect::<Vec<_>>(),
             "excluded": expected.excluded(),
             "wordingAssertions": expected.wording_assertions(),
             "keepGoing": self.keep_going,

@@ -6,6 +6,9 @@ use kedge_real_parts::ClassPath;
 
 use super::{ExpectedFailures, Mode, includes};
 
+/// Follows a class in `classes.txt`. See [`Suite::is_timed`].
+const TIMED: &str = " (timed)";
+
 /// The tests of one release.
 #[derive(Debug)]
 pub struct Suite {
@@ -54,7 +57,14 @@ impl Suite {
     }
 
     fn classes_with_package(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
-        self.classes.lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.rsplit_once('.'))
+        let lines = self.classes.lines().filter(|line| !line.starts_with('#'));
+        lines.filter_map(|line| line.trim_end_matches(TIMED).rsplit_once('.'))
+    }
+
+    /// Whether the class of this test fails if its client gets too little CPU time, whatever the broker does.
+    pub fn is_timed(&self, test: &str) -> bool {
+        let mut timed = self.classes.lines().filter_map(|line| line.strip_suffix(TIMED)?.rsplit_once('.'));
+        timed.any(|(_, class)| includes(class, test))
     }
 
     /// The names of all classes, without their packages, in the order in which they start.

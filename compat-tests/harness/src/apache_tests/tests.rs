@@ -92,3 +92,11 @@ fn the_list_names_only_tests_of_classes_that_run() {
         assert_eq!(simple_names.len(), suite.classes().count(), "results name a class without its package");
     }
 }
+
+#[test]
+fn a_timed_class_is_known_by_its_name_and_its_methods() {
+    let suite = &Suite::KAFKA_4;
+    assert_eq!(suite.qualified("UserQuotaTest").as_deref(), Some("kafka.api.UserQuotaTest"));
+    let tests = ["UserQuotaTest", "UserQuotaTest#testThrottledRequest", "MetadataRequestTest"];
+    assert_eq!(tests.map(|test| suite.is_timed(test)), [true, true, false]);
+}

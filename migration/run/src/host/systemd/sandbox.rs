@@ -108,7 +108,7 @@ impl Systemd {
 }
 
 enum Trial {
-    Answered(Response<TaskOutput>),
+    Answered(Box<Response<TaskOutput>>),
     Failed(String),
     /// This version of systemd cannot give a transient unit these settings.
     Unsupported(String),
@@ -142,7 +142,7 @@ fn run_in_transient_unit(job: &Job, properties: &[String], dir: &Path) -> Result
     let output = child::run(command.env("LC_ALL", "C"), Vec::new(), Duration::MAX)?;
     let text = read_optional(&dir.join("response"))?.unwrap_or_default();
     Ok(match text.lines().find_map(parse_response) {
-        Some(response) => Trial::Answered(response),
+        Some(response) => Trial::Answered(Box::new(response)),
         None if !text.is_empty() => Trial::Failed(text.trim().to_owned()),
         None if output.stderr.contains("Job ") => Trial::Failed(output.text()),
         None => Trial::Unsupported(output.text()),

@@ -38,7 +38,7 @@ pub mod client_metrics;
 pub mod client_quotas;
 pub mod configs;
 pub mod controllers;
-pub mod cordon;
+mod cordon;
 pub mod decision;
 pub mod delegation_tokens;
 pub mod deletion;

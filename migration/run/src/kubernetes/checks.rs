@@ -1,6 +1,6 @@
 //! Checks the StatefulSet, the operator's permissions, the images and every broker before a pod is deleted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use kedge_metadata_state::BrokerId;
 use kedge_plan::{steps::Setup, world::Failure};
@@ -18,19 +18,11 @@ use super::{
 };
 use crate::{
     hosts::in_parallel,
-    protocol::{Check, JavaNeeds, Task, TaskOutput},
+    protocol::{Check, Task, TaskOutput},
 };
 
 const ONLY_VERSION_CHECKED: &str =
     "Every pod is restarting, so kafka4.image was checked without the brokers' JVM options and plugin classes.";
-
-/// The distinct needs of the brokers. It is never empty, so that the image's version is checked even if no broker could be asked.
-pub(super) fn java_needs(outputs: &BTreeMap<BrokerId, TaskOutput>) -> BTreeSet<JavaNeeds> {
-    if outputs.is_empty() {
-        return [JavaNeeds::default()].into();
-    }
-    outputs.values().map(|output| output.java.clone()).collect()
-}
 
 impl StatefulSet {
     pub(super) fn check_forward(
@@ -177,18 +169,5 @@ impl StatefulSet {
             }
             false => Ok(()),
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_image_is_tried_once_even_if_every_pod_is_restarting() {
-        assert_eq!(java_needs(&BTreeMap::new()), [JavaNeeds::default()].into());
-        let java = JavaNeeds { classes: vec!["com.example.Reporter".to_owned()], ..JavaNeeds::default() };
-        let outputs = [1, 2].map(|id| (id, TaskOutput { java: java.clone(), ..TaskOutput::default() }));
-        assert_eq!(java_needs(&outputs.into()), [java].into());
     }
 }

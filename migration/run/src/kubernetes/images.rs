@@ -10,7 +10,6 @@ use kedge_plan::world::Failure;
 use serde_json::{Value, json};
 
 use super::{
-    checks::java_needs,
     installation::Installation,
     kubectl::{Kubectl, Shell},
     objects::{Lifecycle, is_provided, items, lifecycle, named, text},
@@ -18,7 +17,7 @@ use super::{
 };
 use crate::{
     kafka_4_image,
-    protocol::{TaskOutput, VERSION},
+    protocol::{JavaNeeds, TaskOutput, VERSION},
 };
 
 const KEDGE: &str = "kedge";
@@ -142,6 +141,14 @@ pub(super) fn check_original_images(kubectl: &Kubectl, original: &Value) -> Resu
     Ok(Some(format!("The original images have not been pulled within {} s.", START_TIMEOUT.as_secs())))
 }
 
+/// The distinct needs of the brokers. It is never empty, so that the image's version is checked even if no broker could be asked.
+fn java_needs(outputs: &BTreeMap<BrokerId, TaskOutput>) -> BTreeSet<JavaNeeds> {
+    if outputs.is_empty() {
+        return [JavaNeeds::default()].into();
+    }
+    outputs.values().map(|output| output.java.clone()).collect()
+}
+
 impl<'a> TrialPod<'a> {
     /// Succeeds if the images start, and Kedge's has the right version.
     pub(super) fn start(
@@ -230,6 +237,14 @@ impl Drop for TrialPod<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_image_is_tried_once_even_if_every_pod_is_restarting() {
+        assert_eq!(java_needs(&BTreeMap::new()), [JavaNeeds::default()].into());
+        let java = JavaNeeds { classes: vec!["com.example.Reporter".to_owned()], ..JavaNeeds::default() };
+        let outputs = [1, 2].map(|id| (id, TaskOutput { java: java.clone(), ..TaskOutput::default() }));
+        assert_eq!(java_needs(&outputs.into()), [java].into());
+    }
 
     #[test]
     fn every_original_image_is_pulled_and_only_a_failed_pull_counts() {

@@ -189,10 +189,7 @@ impl TestNode {
             Authority::ZooKeeper => controller_api::zookeeper_admin_apis(&controller),
         });
         link.store(Linked { link: Arc::new(OwnController(controller_apis.clone(), dialect.authority)), broker_epoch });
-        let mut delta = Delta::new(&before);
-        delta.replace(&image.load().image);
-        let (after, touched) = delta.apply();
-        replicas.apply(&before, &after, &touched);
+        update_replicas(&replicas, &before, &image.load().image);
 
         let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
         let transactions = TransactionCoordinator::new(
@@ -235,6 +232,15 @@ impl TestNode {
     pub(super) async fn ask<R: Request>(&self, api_version: i16, request: &R) -> Option<R::Response> {
         ask(&self.apis, RequestContext::for_test(R::KEY, api_version), request).await
     }
+}
+
+/// Gives the replicas the change between two images. Returns what it touches.
+fn update_replicas(replicas: &ReplicaManager, before: &Image, after: &Image) -> Touched {
+    let mut delta = Delta::new(before);
+    delta.replace(after);
+    let (after, touched) = delta.apply();
+    replicas.apply(before, &after, &touched);
+    touched
 }
 
 /// What ApiVersions lists, with the newest version.

@@ -51,10 +51,8 @@ impl TestNode {
         // The image has it, but the replica is not there yet.
         assert_eq!(self.find_coordinator("g").await, (ErrorCode::NONE, 1));
         assert_eq!(self.services.groups.describe("g").err(), Some(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS));
-        let mut delta = Delta::new(&before);
-        delta.replace(&self.image());
-        let (after, touched) = delta.apply();
-        self.services.replicas.apply(&before, &after, &touched);
+        let after = self.image();
+        let touched = update_replicas(&self.services.replicas, &before, &after);
         self.services.groups.elected(0, 0);
         self.services.groups.on_metadata(&after, &touched);
         while self.services.groups.list().is_loading {

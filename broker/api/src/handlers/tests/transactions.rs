@@ -34,11 +34,9 @@ fn lead_transaction_state(node: &TestNode, leader: BrokerId) {
 fn publish(node: &TestNode, records: impl IntoIterator<Item = MetadataRecord>) {
     let published = node.services.image.load();
     let before = published.image.clone();
-    let mut delta = Delta::new(&before);
-    delta.replace(&before.with_records(records.into_iter().map(Record::from)).unwrap());
-    let (after, touched) = delta.apply();
-    node.services.image.store(Published { image: Arc::new(after.clone()), ..published });
-    node.services.replicas.apply(&before, &after, &touched);
+    let after = Arc::new(before.with_records(records.into_iter().map(Record::from)).unwrap());
+    node.services.image.store(Published { image: after.clone(), ..published });
+    update_replicas(&node.services.replicas, &before, &after);
     node.services.transactions.on_metadata(&after);
 }
 

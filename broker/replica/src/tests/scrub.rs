@@ -429,6 +429,9 @@ async fn transaction_markers_that_no_replica_has_are_written_again() {
     }
     assert!(run_scrub(&pair, &[0, 1], Action::Repair).await.iter().all(Option::is_some));
     assert_eq!(run_scrub(&pair, &[0], Action::AcceptLoss).await, [None]);
-    until(|| log(&pair, 1).damage().is_empty()).await;
-    assert!(content(&log(&pair, 0)) == intact && content(&log(&pair, 1)) == intact);
+    // The log shows no damage a moment before its new files have their names. The scrub's status covers that moment.
+    let is_repaired = |status: ReplicaStatus| status.damage.is_empty() && status.pending_bytes().is_none();
+    until(|| is_repaired(ask(&pair, 1, Action::Describe))).await;
+    assert_eq!(content(&log(&pair, 0)), intact);
+    assert_eq!(content(&log(&pair, 1)), intact);
 }

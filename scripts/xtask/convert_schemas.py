@@ -32,15 +32,16 @@ UNSTABLE_KEYS = {76, 77, 78, 79, 83, 84, 85, 86, 87}
 NEWER_APIS = ["Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "ApiVersions", "DescribeLogDirs",
               "DeleteGroups", "AlterPartitionReassignments", "Vote", "UpdateFeatures", "DescribeCluster", "ListTransactions",
               "ConsumerGroupHeartbeat", "ConsumerGroupDescribe", "Produce", "EndTxn", "WriteTxnMarkers", "TxnOffsetCommit",
-              "BrokerHeartbeat"]
+              "BrokerHeartbeat", "AddRaftVoter"]
 # These records also get the fields of NEWER_KAFKA.
-NEWER_RECORDS = ["RegisterBrokerRecord", "BrokerRegistrationChangeRecord", "TransactionLogValue"]
+NEWER_RECORDS = ["RegisterBrokerRecord", "BrokerRegistrationChangeRecord", "TransactionLogValue",
+                 "ConsumerGroupCurrentMemberAssignmentValue"]
 # Only NEWER_KAFKA has these.
 NEW_MESSAGES = ["UnregisterControllerRequest", "UnregisterControllerResponse", "ClearElrRecord", "UnregisterControllerRecord"]
 # Only a quorum reads this tagged field of Fetch 18. It would make every partition of a fetch larger in memory.
 OMITTED_TAGS = {"HighWatermark"}
 # Tagged fields that NEWER_KAFKA has added to an existing version.
-LATER_TAGS = {"PreviousProducerId", "NextProducerId", "ClientTransactionVersion"}
+LATER_TAGS = {"PreviousProducerId", "NextProducerId", "ClientTransactionVersion", "AssignmentEpochs"}
 
 CONTROL_RECORDS = ["LeaderChangeMessage", "SnapshotHeaderRecord", "SnapshotFooterRecord", "KRaftVersionRecord", "VotersRecord"]
 GROUP_RECORDS = ["OffsetCommitKey", "OffsetCommitValue", "GroupMetadataKey", "GroupMetadataValue"]
@@ -135,7 +136,12 @@ def add_newer_fields(fields: list[dict], newer_fields: list[dict], last_version:
 def add_newer_versions(definition: dict, newer: dict) -> None:
     first, last = bounds(definition["validVersions"])
     add_newer_fields(definition["fields"], newer["fields"], last)
-    definition["validVersions"] = f"{first}-{bounds(newer['validVersions'])[1]}"
+    newer_structs = {struct["name"]: struct["fields"] for struct in newer.get("commonStructs", [])}
+    for struct in definition.get("commonStructs", []):
+        add_newer_fields(struct["fields"], newer_structs.get(struct["name"], []), last)
+    newer_last = bounds(newer["validVersions"])[1]
+    if newer_last > last:
+        definition["validVersions"] = f"{first}-{newer_last}"
 
 
 def field_lines(field, indent, lazy):

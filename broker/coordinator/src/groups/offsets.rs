@@ -107,7 +107,8 @@ impl Group {
             if request.is_before_epochs && needs_epochs {
                 return Err(ErrorCode::UNSUPPORTED_VERSION);
             }
-            return group.check_epoch(&request.member_id, request.generation_id).map(drop);
+            let partitions = request.offsets.iter().map(|((_, number), offset)| Some((offset.topic_id?, *number)));
+            return group.check_commit(&request.member_id, request.generation_id, partitions);
         }
         self.check_member(&request.member_id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation_id {

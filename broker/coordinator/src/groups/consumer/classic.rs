@@ -109,7 +109,7 @@ impl Group {
             assigned.retain(|partition| !group.holders.contains_key(partition));
             let (epoch, target) = (self.generation_id, assigned.clone());
             group.members.insert(member_id.clone(), ConsumerMember::new(metadata, target));
-            group.hold(member_id, Holding { epoch, previous_epoch: epoch, assigned, ..Default::default() });
+            group.hold(member_id, Holding { previous_epoch: epoch, ..Holding::all_since(epoch, assigned) });
             (group.epoch, group.assignment_epoch) = (epoch, epoch);
         }
         if !self.members.is_empty() {

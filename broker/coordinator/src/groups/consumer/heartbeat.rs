@@ -210,7 +210,7 @@ impl ConsumerGroup {
             let member = self.member(member_id);
             member.rebalance_deadline_ms = None;
             let assigned = member.holding.assigned.clone();
-            self.hold(member_id, Holding { epoch, assigned, ..Default::default() });
+            self.hold(member_id, Holding::all_since(epoch, assigned));
             return self.store(Key::Holding(member_id));
         }
         turn.log(format!("Member {member_id} left group {}", self.group_id));

@@ -103,6 +103,16 @@ pub struct Holding {
     progress: Progress,
     /// What it was told to give up: nobody else's until it has.
     pub revoking: Partitions,
+    /// The epoch in which it was given each partition of `assigned` and `revoking` (KIP-1251).
+    assignment_epochs: BTreeMap<(Uuid, i32), i32>,
+}
+
+impl Holding {
+    /// A member in `epoch` that was given all its partitions in that epoch. A static member that has stopped counts as being in 0.
+    fn all_since(epoch: i32, assigned: Partitions) -> Holding {
+        let assignment_epochs = assigned.iter().map(|partition| (*partition, epoch.max(0))).collect();
+        Holding { epoch, assigned, assignment_epochs, ..Default::default() }
+    }
 }
 
 /// A member, of either protocol.
@@ -233,10 +243,27 @@ impl ConsumerGroup {
         self.members.values().map(ConsumerMember::deadline_ms).min()
     }
 
-    /// Whether somebody commits, or reads offsets, as a member in its present epoch.
-    pub fn check_epoch(&self, member_id: &str, epoch: i32) -> Result<&ConsumerMember, ErrorCode> {
+    /// Whether a member may commit for these partitions. None stands for a partition whose topic ID is unknown.
+    ///
+    /// A commit can race with the heartbeat that raises the member's epoch. An earlier epoch is accepted for the partitions that the
+    /// member has held ever since, because no other member can have committed for those in between.
+    pub(super) fn check_commit(
+        &self,
+        member_id: &str,
+        epoch: i32,
+        mut partitions: impl Iterator<Item = Option<(Uuid, i32)>>,
+    ) -> Result<(), ErrorCode> {
+        let has_held_all = self.members.get(member_id).is_some_and(|ConsumerMember { holding, .. }| {
+            let has_held = |partition| holding.assignment_epochs.get(&partition).is_some_and(|since| *since <= epoch);
+            epoch < holding.epoch && partitions.all(|partition| partition.is_some_and(has_held))
+        });
+        if has_held_all { Ok(()) } else { self.check_epoch(member_id, epoch) }
+    }
+
+    /// Whether a request comes from a member in its present epoch.
+    pub fn check_epoch(&self, member_id: &str, epoch: i32) -> Result<(), ErrorCode> {
         match self.members.get(member_id).ok_or(ErrorCode::UNKNOWN_MEMBER_ID)? {
-            member if member.holding.epoch == epoch => Ok(member),
+            member if member.holding.epoch == epoch => Ok(()),
             member if member.is_classic() => Err(ErrorCode::ILLEGAL_GENERATION),
             _ => Err(ErrorCode::STALE_MEMBER_EPOCH),
         }
@@ -305,7 +332,7 @@ impl ConsumerGroup {
     fn replace(&mut self, predecessor: &str, member_id: &str) {
         let ConsumerMember { holding, metadata, target, .. } = self.take(predecessor);
         self.members.insert(member_id.to_owned(), ConsumerMember::new(metadata, target));
-        self.hold(member_id, Holding { assigned: holding.assigned, ..Default::default() });
+        self.hold(member_id, Holding::all_since(0, holding.assigned));
         Key::of_member(member_id).into_iter().for_each(|key| self.store(key));
     }
 
@@ -329,7 +356,10 @@ impl ConsumerGroup {
             (self.assignment_epoch, progress, Partitions::new())
         };
         let previous_epoch = if epoch == before.epoch { before.previous_epoch } else { before.epoch };
-        let holding = Holding { epoch, assigned, previous_epoch, progress, revoking };
+        let since =
+            |partition| if before.assigned.contains(partition) { before.assignment_epochs[partition] } else { epoch };
+        let assignment_epochs = assigned.union(&revoking).map(|partition| (*partition, since(partition))).collect();
+        let holding = Holding { epoch, assigned, previous_epoch, progress, revoking, assignment_epochs };
         if holding != *before {
             self.hold(member_id, holding);
             self.member(member_id).rebalance_deadline_ms = None;

@@ -1,9 +1,11 @@
-//! The records of such a group in `__consumer_offsets`: keys 3 to 8, as Kafka 3.9 and 4.0 write them.
+//! The records of such a group in `__consumer_offsets`: keys 3 to 8, as Kafka 3.9 and 4.0 write them. They also have the assignment
+//! epochs of Kafka 4.4, in a tagged field that earlier versions skip.
 //!
 //! What a pattern has matched (key 16) is not kept: it is found anew after a load.
 
 use bytes::Bytes;
 use kedge_protocol::{
+    Uuid,
     group_records::*,
     wire::{DecodeError, Decoder, Message},
 };
@@ -84,8 +86,21 @@ pub(in super::super) fn parse(
     Ok(Some((group_id, entry)))
 }
 
-fn listed(partitions: &Partitions) -> Vec<TopicPartitions> {
-    by_topic(partitions).into_iter().map(|(topic_id, partitions)| TopicPartitions { topic_id, partitions }).collect()
+fn listed(partitions: &Partitions, holding: &Holding) -> Vec<TopicPartitions> {
+    let topics = by_topic(partitions).into_iter().map(|(topic_id, partitions)| {
+        let epochs = partitions.iter().map(|number| holding.assignment_epochs[&(topic_id, *number)]);
+        TopicPartitions { topic_id, assignment_epochs: Some(epochs.collect()), partitions }
+    });
+    topics.collect()
+}
+
+/// The partitions with their assignment epochs. An older record has none, and then the member's epoch counts.
+fn with_epochs(topics: &[TopicPartitions], member_epoch: i32) -> impl Iterator<Item = ((Uuid, i32), i32)> {
+    topics.iter().flat_map(move |topic| {
+        let epochs = topic.assignment_epochs.as_ref().filter(|epochs| epochs.len() == topic.partitions.len());
+        let epoch_at = move |index: usize| epochs.map_or(member_epoch.max(0), |epochs| epochs[index]);
+        topic.partitions.iter().enumerate().map(move |(index, number)| ((topic.topic_id, *number), epoch_at(index)))
+    })
 }
 
 impl ConsumerGroup {
@@ -117,8 +132,8 @@ impl ConsumerGroup {
                     member_epoch: member.holding.epoch,
                     previous_member_epoch: member.holding.previous_epoch,
                     state: member.holding.progress as i8,
-                    assigned_partitions: listed(&member.holding.assigned),
-                    partitions_pending_revocation: listed(&member.holding.revoking),
+                    assigned_partitions: listed(&member.holding.assigned, &member.holding),
+                    partitions_pending_revocation: listed(&member.holding.revoking, &member.holding),
                 };
                 versioned(0, &value)
             }),
@@ -146,9 +161,6 @@ impl ConsumerGroup {
 
     /// Applies a loaded record. Compaction can have removed any other record, so this depends on none.
     pub(in super::super) fn replay(&mut self, entry: Entry) {
-        let set_of = |topics: Vec<TopicPartitions>| -> Partitions {
-            topics.iter().flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number))).collect()
-        };
         match entry {
             Entry::Epoch(value) => self.epoch = value.unwrap_or_default().epoch,
             Entry::AssignmentEpoch(value) => self.assignment_epoch = value.unwrap_or_default().assignment_epoch,
@@ -165,11 +177,13 @@ impl ConsumerGroup {
             }
             Entry::Metadata(id, Some(metadata)) => self.members.entry(id).or_default().set_metadata(*metadata),
             Entry::Target(id, Some(value)) => {
-                let topics = value.topic_partitions.into_iter();
-                let topics = topics.map(|it| TopicPartitions { topic_id: it.topic_id, partitions: it.partitions });
-                self.members.entry(id).or_default().target = set_of(topics.collect());
+                let topics = value.topic_partitions.iter();
+                let target = topics.flat_map(|topic| topic.partitions.iter().map(|number| (topic.topic_id, *number)));
+                self.members.entry(id).or_default().target = target.collect();
             }
             Entry::Holding(id, Some(value)) => {
+                let assigned = || with_epochs(&value.assigned_partitions, value.member_epoch);
+                let revoking = || with_epochs(&value.partitions_pending_revocation, value.member_epoch);
                 let holding = Holding {
                     epoch: value.member_epoch,
                     previous_epoch: value.previous_member_epoch,
@@ -178,8 +192,9 @@ impl ConsumerGroup {
                         1 => Progress::Unrevoked,
                         _ => Progress::Unreleased,
                     },
-                    assigned: set_of(value.assigned_partitions),
-                    revoking: set_of(value.partitions_pending_revocation),
+                    assigned: assigned().map(|(partition, _)| partition).collect(),
+                    revoking: revoking().map(|(partition, _)| partition).collect(),
+                    assignment_epochs: revoking().chain(assigned()).collect(),
                 };
                 self.members.entry(id.clone()).or_default();
                 self.hold(&id, holding);

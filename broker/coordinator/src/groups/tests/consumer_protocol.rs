@@ -22,11 +22,11 @@ use kedge_protocol::{
 use super::{
     super::{
         consumer::{Beat, ConsumerSettings, Matches, Refusal},
-        core::{Core, Effect, JoinRequest, Reply, Settings, SyncRequest, Then},
-        group::GroupState,
+        core::{CommitRequest, Core, Effect, JoinRequest, Reply, Settings, SyncRequest, Then},
+        group::{CommittedOffset, GroupState},
         records::Loader,
     },
-    decode, settings,
+    decode, offset, settings,
 };
 use crate::machine::{KeyedRecord, Machine, WaiterId, Write, versioned};
 
@@ -271,6 +271,13 @@ impl World {
         self.core.tick(self.now_ms);
     }
 
+    /// Whether the coordinator would accept a client's commit for this partition.
+    fn may_commit(&self, index: usize, epoch: i32, number: i32) -> bool {
+        let group = self.core.group("g").and_then(|group| group.consumer.as_ref());
+        let partitions = [Some((TOPIC, number))].into_iter();
+        group.is_some_and(|group| group.check_commit(&self.clients[index].member_id, epoch, partitions).is_ok())
+    }
+
     fn is_consumer(&self) -> bool {
         self.core.group("g").is_some_and(|group| group.consumer.is_some())
     }
@@ -349,6 +356,45 @@ fn a_member_that_does_not_revoke_is_fenced_and_a_deleted_group_leaves_nothing() 
     world.call(0);
     let last: BTreeMap<_, _> = world.log.iter().map(|record| (&record.key, &record.value)).collect();
     assert!(last.values().all(|value| value.is_none()) && world.core.count() == 0, "{last:?}");
+}
+
+#[test]
+fn an_earlier_epoch_may_commit_only_for_partitions_that_the_member_has_held_since() {
+    let mut world = World::new();
+    let rebalance = |world: &mut World, index| {
+        world.toggle(index, index == 3 && world.clients[3].is_running);
+        (0..8).for_each(|round| world.call(2 + round % 2));
+        (world.clients[2].epoch, Vec::from_iter(world.clients[2].owned.clone()))
+    };
+    let (first, _) = rebalance(&mut world, 2);
+    let (second, kept) = rebalance(&mut world, 3);
+    let accepted = |world: &World, epoch| Vec::from_iter((0..6).filter(|number| world.may_commit(2, epoch, *number)));
+    assert_eq!((accepted(&world, first), kept.len()), (kept.clone(), 3));
+
+    let (third, all) = rebalance(&mut world, 3);
+    assert_eq!(all.len(), 6);
+    for _ in 0..2 {
+        let expected = [vec![], kept.clone(), kept.clone(), all.clone(), vec![]];
+        assert_eq!([first - 1, first, second, third, third + 1].map(|epoch| accepted(&world, epoch)), expected);
+        world.change_coordinator(true);
+    }
+
+    // One partition that fails refuses the whole commit.
+    for (numbers, expected) in [(kept, ErrorCode::NONE), (all, ErrorCode::STALE_MEMBER_EPOCH)] {
+        let committed = CommittedOffset { topic_id: Some(TOPIC), ..offset(1, 0) };
+        let offsets = numbers.iter().map(|number| (("t".to_owned(), *number), committed.clone())).collect();
+        let (group_id, member_id) = ("g".to_owned(), world.clients[2].member_id.clone());
+        let request = CommitRequest { group_id, member_id, generation_id: first, offsets, ..Default::default() };
+        world.core.commit(world.now_ms, request, WaiterId(0));
+        if expected.is_none() {
+            world.settle();
+            world.end_writes(Ok(0));
+        }
+        assert_eq!(
+            world.core.take_effects(),
+            [Effect::Reply(WaiterId(0), Reply::Commit(vec![expected; numbers.len()]))]
+        );
+    }
 }
 
 #[test]

@@ -70,24 +70,57 @@ impl Message for ConsumerGroupCurrentMemberAssignmentValue {
     const FIRST_FLEXIBLE: i16 = 0;
 }
 /// `TopicPartitions` of `ConsumerGroupCurrentMemberAssignmentValue`, versions 0–0.
-#[derive(Clone, Debug, PartialEq, Default)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct TopicPartitions {
     /// TopicId: `uuid 0+`.
     pub topic_id: Uuid,
     /// Partitions: `[]int32 0+`.
     pub partitions: Vec<i32>,
+    /// AssignmentEpochs: `[]int32 0+ null=0+ tag=0`.
+    pub assignment_epochs: Option<Vec<i32>>,
+}
+impl Default for TopicPartitions {
+    fn default() -> Self {
+        TopicPartitions {
+            topic_id: Default::default(),
+            partitions: Default::default(),
+            assignment_epochs: Some(Default::default()),
+        }
+    }
 }
 impl Body for TopicPartitions {
     fn write(&self, version: i16, out: &mut Encoder) {
         out.uuid(self.topic_id);
         out.array(true, "TopicPartitions.Partitions", &self.partitions, Encoder::i32);
-        out.uvarint(0);
+        let has_assignment_epochs = self.assignment_epochs.as_ref().is_none_or(|value| !value.is_empty());
+        out.uvarint(u32::from(has_assignment_epochs));
+        if has_assignment_epochs {
+            let start = out.tag(0);
+            out.opt_array(
+                true,
+                true,
+                "TopicPartitions.AssignmentEpochs",
+                self.assignment_epochs.as_deref(),
+                Encoder::i32,
+            );
+            out.tag_end(start);
+        }
     }
     fn read(version: i16, input: &mut Decoder) -> Self {
         let outer = input.enter("TopicPartitions");
-        let this =
-            TopicPartitions { topic_id: input.uuid(), partitions: input.array(true, "Partitions", Decoder::i32) };
-        input.skip_tags();
+        let mut this = TopicPartitions {
+            topic_id: input.uuid(),
+            partitions: input.array(true, "Partitions", Decoder::i32),
+            assignment_epochs: Some(Default::default()),
+        };
+        for _ in 0..input.tag_count() {
+            let (tag, end) = input.tag();
+            match tag {
+                0 => this.assignment_epochs = input.opt_array(true, true, "AssignmentEpochs", Decoder::i32),
+                _ => input.tag_skip(end),
+            }
+            input.tag_end(end);
+        }
         input.enter(outer);
         this
     }
@@ -98,6 +131,8 @@ impl Sample for TopicPartitions {
         let mut this = Self::default();
         this.topic_id = sample::uuid(random);
         this.partitions = sample::vec(random, |random| sample::bits(random) as i32);
+        this.assignment_epochs =
+            sample::nullable(random, true, |random| sample::vec(random, |random| sample::bits(random) as i32));
         this
     }
 }

@@ -1,10 +1,11 @@
 //! ControllerRegistration (KIP-919): controllers make themselves known, so that tools can find them.
 
 use kedge_metadata_state::{
-    BrokerId, ErrorCode, Image, image::ControllerRegistration, records::UnregisterControllerRecord,
+    BrokerId, ErrorCode, Image, apache_4::is_apache_kafka_4_controller, image::ControllerRegistration,
+    records::UnregisterControllerRecord,
 };
 
-use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject};
+use crate::{ApiError, ApiResult, Context, Decision, DecisionUnit, Subject, elr};
 
 /// The features of Apache Kafka 4.4.
 const APACHE_FEATURES: [&str; 7] = [
@@ -25,7 +26,8 @@ pub fn register_controller(context: &mut Context<'_>, registration: &ControllerR
         return Decision::unchanged(());
     }
     let unit = DecisionUnit::new(Subject::Controller(registration.controller_id), [record]);
-    Decision { units: vec![unit], response: () }
+    let minimum = is_apache_kafka_4_controller(registration).then(|| elr::minimum_for_apache(context.image));
+    Decision { units: minimum.flatten().into_iter().chain([unit]).collect(), response: () }
 }
 
 /// UnregisterController (key 94): forgets a controller that was removed. One that still runs registers again.

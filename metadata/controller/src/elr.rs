@@ -25,6 +25,7 @@
 //! registers. An upgrade stores the value that all brokers have, and is refused if that is not known ([`enabling`]). A
 //! new cluster gets the highest value among the brokers that join before its first topic ([`raised_minimum`]).
 //! Unlike Kafka, Kedge does not store the default of 1, which would override a value that is later put into the files.
+//! An Apache Kafka controller would assume its own file's value instead, so that ends when Apache Kafka arrives ([`minimum_for_apache`]).
 
 use std::collections::BTreeMap;
 
@@ -202,6 +203,21 @@ pub(crate) fn raised_minimum(image: &Image, joining: &BrokerRegistration) -> Opt
             value > 1 && image.cluster.brokers.values().all(|it| it.static_min_isr().is_some_and(|own| own <= value))
         }
     };
+    is_higher.then(|| cluster_wide_unit(value))
+}
+
+/// Stores a missing cluster-wide value when Apache Kafka replaces a Kedge broker or joins as a controller.
+///
+/// That is the last moment at which every broker's value is known. The highest is stored, so that none is lowered.
+pub(crate) fn minimum_for_apache(image: &Image) -> Option<DecisionUnit> {
+    if !image.features.has_elr() || stored(image, "").is_some() {
+        return None;
+    }
+    let values: Option<Vec<usize>> = image.cluster.brokers.values().map(|broker| broker.static_min_isr()).collect();
+    values?.into_iter().max().map(cluster_wide_unit)
+}
+
+fn cluster_wide_unit(value: usize) -> DecisionUnit {
     let resource = ConfigResource { resource_type: ConfigResourceType::Broker, resource_name: String::new() };
-    is_higher.then(|| DecisionUnit::new(Subject::Config(resource), [config_record("", Some(value))]))
+    DecisionUnit::new(Subject::Config(resource), [config_record("", Some(value))])
 }

@@ -104,7 +104,10 @@ pub fn register_broker(
         }
         _ => units = leave_after_crash(image, context.settings, request.broker_id),
     }
-    units.extend(elr::raised_minimum(image, &registration));
+    units.extend(match registration.static_min_isr() {
+        None if existing.is_some() => elr::minimum_for_apache(image),
+        _ => elr::raised_minimum(image, &registration),
+    });
     let broker_epoch = registration.broker_epoch;
     let register_record_offset = context.next_offset + offsets_taken(&units);
     units.push(registration_unit(&registration));

@@ -253,6 +253,38 @@ fn a_new_cluster_gets_the_highest_minimum_of_its_first_brokers() {
     assert_eq!(strict.min_isr(""), Some("3"));
 }
 
+/// Without a stored value, an Apache Kafka controller assumes that of its own file.
+#[test]
+fn the_brokers_minimum_is_stored_when_apache_kafka_arrives() {
+    let with_files = |values: [i16; 2]| {
+        let mut cluster = bootstrapped(|_| {});
+        cluster.start_kedge(1, 1);
+        cluster.create("t", &[&[1]]);
+        (2..).zip(values).for_each(|(broker_id, value)| cluster.start_kedge(broker_id, value));
+        assert_eq!(cluster.min_isr(""), None);
+        cluster
+    };
+    for (values, expected) in [([1, 1], "1"), ([2, 1], "2")] {
+        let mut cluster = with_files(values);
+        cluster.fence(&[2]);
+        cluster.start_apache(2);
+        assert_eq!(cluster.min_isr(""), Some(expected));
+
+        let mut cluster = with_files(values);
+        let record = RegisterControllerRecord { controller_id: 9, ..Default::default() };
+        let features = [(METADATA.to_owned(), (7, 33))].into();
+        let apache = ControllerRegistration { features, ..ControllerRegistration::from_record(&record) };
+        cluster.quietly(|context, _| controllers::register_controller(context, &apache));
+        assert_eq!(cluster.min_isr(""), Some(expected));
+    }
+    // Nothing is known about the file of a new broker.
+    let mut cluster = with_files([1, 1]);
+    cluster.start_apache(4);
+    cluster.fence(&[2]);
+    cluster.start_apache(2);
+    assert_eq!(cluster.min_isr(""), None);
+}
+
 #[test]
 fn only_a_quorum_at_the_levels_of_kafka_3_takes_part_in_a_migration() {
     let features = bootstrapped(|it| it.settings.zookeeper_metadata_migration_enable = true).image.features;

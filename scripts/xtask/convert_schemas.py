@@ -24,9 +24,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SCHEMAS = ROOT / "broker" / "protocol" / "schemas"
 M2 = pathlib.Path(os.environ.get("KEDGE_CACHE", pathlib.Path.home() / ".cache" / "kedge")) / "m2"
 JARS = ["kafka-clients", "kafka-metadata", "kafka-group-coordinator", "kafka-transaction-coordinator"]
-
-# Share groups, unstable in 3.9.
-UNSTABLE_KEYS = {76, 77, 78, 79, 83, 84, 85, 86, 87}
+NEWER_JARS = [*JARS, "kafka-share-coordinator"]
 
 # These APIs also get the versions of NEWER_KAFKA. Kedge's own clients send the newest version that the codec has.
 NEWER_APIS = ["Fetch", "ListOffsets", "Metadata", "OffsetCommit", "OffsetFetch", "DescribeGroups", "ApiVersions", "DescribeLogDirs",
@@ -38,6 +36,16 @@ NEWER_RECORDS = ["RegisterBrokerRecord", "BrokerRegistrationChangeRecord", "Tran
                  "ConsumerGroupCurrentMemberAssignmentValue"]
 # Only NEWER_KAFKA has these.
 NEW_MESSAGES = ["UnregisterControllerRequest", "UnregisterControllerResponse", "ClearElrRecord", "UnregisterControllerRecord"]
+# Share groups are taken from NEWER_KAFKA alone. No stable release has served the versions that KAFKA defines.
+SHARE_APIS = ["ShareGroupHeartbeat", "ShareGroupDescribe", "ShareFetch", "ShareAcknowledge", "InitializeShareGroupState",
+              "ReadShareGroupState", "WriteShareGroupState", "DeleteShareGroupState", "ReadShareGroupStateSummary",
+              "DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"]
+NEW_MESSAGES += [api + kind for api in SHARE_APIS for kind in ["Request", "Response"]]
+SHARE_RECORDS = [
+    f"Share{kind}{part}"
+    for kind in ["GroupMemberMetadata", "GroupMetadata", "GroupTargetAssignmentMetadata", "GroupTargetAssignmentMember",
+                 "GroupCurrentMemberAssignment", "GroupStatePartitionMetadata", "Snapshot", "Update"]
+    for part in ["Key", "Value"]]
 # Only a quorum reads this tagged field of Fetch 18. It would make every partition of a fetch larger in memory.
 OMITTED_TAGS = {"HighWatermark"}
 # Tagged fields that NEWER_KAFKA has added to an existing version.
@@ -83,12 +91,12 @@ def jar_path(artifact, release):
     return M2 / "org/apache/kafka" / artifact / release / f"{artifact}-{release}.jar"
 
 
-def fetch_jars(release):
-    if all(jar_path(a, release).exists() for a in JARS):
+def fetch_jars(release, jars):
+    if all(jar_path(a, release).exists() for a in jars):
         return
     dependencies = "".join(
         f"<dependency><groupId>org.apache.kafka</groupId><artifactId>{a}</artifactId><version>{release}</version></dependency>"
-        for a in JARS)
+        for a in jars)
     with tempfile.TemporaryDirectory() as folder:
         pom = pathlib.Path(folder) / "pom.xml"
         pom.write_text("<project><modelVersion>4.0.0</modelVersion><groupId>parts</groupId><artifactId>schemas</artifactId>"
@@ -98,10 +106,10 @@ def fetch_jars(release):
                         f"-Dmdep.outputFile={folder}/cp.txt"], check=True)
 
 
-def load_definitions(release):
-    fetch_jars(release)
+def load_definitions(release, jars):
+    fetch_jars(release, jars)
     definitions = {}
-    for artifact in JARS:
+    for artifact in jars:
         with zipfile.ZipFile(jar_path(artifact, release)) as jar:
             for entry in jar.namelist():
                 if re.match(r"common/(message|metadata)/\w+\.json$", entry):
@@ -142,6 +150,23 @@ def add_newer_versions(definition: dict, newer: dict) -> None:
     newer_last = bounds(newer["validVersions"])[1]
     if newer_last > last:
         definition["validVersions"] = f"{first}-{newer_last}"
+
+
+def drop_unused_fields(fields: list[dict], first_version: int) -> None:
+    """Removes the fields that no valid version has."""
+    for field in fields:
+        field.setdefault("versions", field.get("taggedVersions"))
+        drop_unused_fields(field.get("fields", []), first_version)
+    fields[:] = [field for field in fields if bounds(field["versions"])[1] >= first_version]
+
+
+def as_data(record: dict) -> dict:
+    """Kafka 4 gives a coordinator's record a type, which Kafka 3.9 calls the version of its key."""
+    data = {key: value for key, value in record.items() if key != "apiKey"} | {"type": "data"}
+    if record["type"] == "coordinator-key":
+        version = str(record["apiKey"])
+        data |= {"validVersions": version, "fields": [field | {"versions": version} for field in record["fields"]]}
+    return data
 
 
 def field_lines(field, indent, lazy):
@@ -200,29 +225,32 @@ def write(name, definitions):
         # Kafka 4.1 added this field.
         last = "  expireTimestamp int64 1 default=-1 ignorable\n"
         text = text.replace(last, last + "  topicId uuid 4+ tag=0 ignorable\n")
-    newer = NEWER_APIS + NEWER_RECORDS + NEW_MESSAGES
+    newer = NEWER_APIS + NEWER_RECORDS + NEW_MESSAGES + SHARE_RECORDS
     has_newer = any(d["name"] in newer or d["name"].removesuffix("Request") in newer for d in definitions)
     releases = f"{KAFKA} and {NEWER_KAFKA}" if has_newer else KAFKA
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {releases}, by scripts/xtask/convert_schemas.py.\n\n{text}")
 
 
 def main():
-    definitions, newer = load_definitions(KAFKA), load_definitions(NEWER_KAFKA)
+    definitions, newer = load_definitions(KAFKA, JARS), load_definitions(NEWER_KAFKA, NEWER_JARS)
     for name in [api + kind for api in NEWER_APIS for kind in ["Request", "Response"]] + NEWER_RECORDS:
         add_newer_versions(definitions[name], newer[name])
-    definitions |= {name: newer[name] for name in NEW_MESSAGES}
+    definitions |= {name: newer[name] for name in NEW_MESSAGES} | {name: as_data(newer[name]) for name in SHARE_RECORDS}
+    for name in NEW_MESSAGES + SHARE_RECORDS:
+        drop_unused_fields(definitions[name]["fields"], bounds(definitions[name]["validVersions"])[0])
     SCHEMAS.mkdir(parents=True, exist_ok=True)
     for old in SCHEMAS.glob("*.schema"):
         old.unlink()
     requests = {d["apiKey"]: d for d in definitions.values() if d["type"] == "request"}
     responses = {d["apiKey"]: d for d in definitions.values() if d["type"] == "response"}
-    for key in sorted(requests.keys() - UNSTABLE_KEYS):
+    for key in sorted(requests):
         api = requests[key]["name"].removesuffix("Request")
         write(f"api_{key:02}_{snake(api)}.schema", [requests[key], responses[key]])
     metadata = [d for d in definitions.values() if d["type"] == "metadata"]
     write("metadata_records.schema", sorted((d for d in metadata if "apiKey" in d), key=lambda d: d["apiKey"]))
     write("control_records.schema", [definitions[n] for n in CONTROL_RECORDS] + EXTRA_CONTROL)
     write("group_records.schema", [definitions[n] for n in GROUP_RECORDS])
+    write("share_records.schema", [definitions[n] for n in SHARE_RECORDS])
     write("transaction_records.schema", [definitions[n] for n in TRANSACTION_RECORDS])
     write("consumer_protocol.schema", [definitions[n] for n in CONSUMER_PROTOCOL])
     write("headers.schema", [definitions[n] for n in HEADERS])

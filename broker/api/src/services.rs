@@ -5,12 +5,16 @@ mod all_topics;
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_config::KafkaConfig;
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
+use kedge_coordinator::{
+    groups::GroupCoordinator, producer_ids::ProducerIds, share_state::ShareCoordinator,
+    transactions::TransactionCoordinator,
+};
 use kedge_metadata_state::BrokerId;
-use kedge_net::{clock::SharedClock, quotas::Quotas};
+use kedge_net::{clock::SharedClock, connector::SharedConnector, quotas::Quotas};
 use kedge_protocol::ErrorCode;
 use kedge_protocol::Uuid;
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
+use kedge_share::SharePartitions;
 use parking_lot::{Mutex, MutexGuard};
 
 pub use all_topics::AllTopics;
@@ -48,6 +52,10 @@ pub struct Broker {
     pub quotas: Arc<Quotas>,
     /// Its consumer groups.
     pub groups: Arc<GroupCoordinator>,
+    /// The states of share groups that it stores.
+    pub share_states: Arc<ShareCoordinator>,
+    /// The partitions that it serves to share groups.
+    pub share_partitions: Arc<SharePartitions>,
     /// Its transactional ids.
     pub transactions: Arc<TransactionCoordinator>,
     /// Ids for producers.
@@ -60,4 +68,70 @@ pub struct Broker {
     pub auto_creation: AutoCreation,
     /// The node's clock.
     pub clock: SharedClock,
+}
+
+/// What a broker's services are made from.
+pub struct BrokerParts {
+    /// Its static configuration.
+    pub config: Arc<KafkaConfig>,
+    /// The cluster.
+    pub cluster_id: String,
+    /// Its view of the cluster.
+    pub image: Arc<ImageCell>,
+    /// Its way to the controller.
+    pub link: Arc<LinkCell>,
+    /// Its partitions.
+    pub replicas: Arc<ReplicaManager>,
+    /// What clients may take of it.
+    pub quotas: Arc<Quotas>,
+    /// Its way to the other brokers.
+    pub connector: SharedConnector,
+    /// Draws an id that nobody has.
+    pub new_id: fn() -> Uuid,
+    /// The node's clock.
+    pub clock: SharedClock,
+}
+
+impl Broker {
+    /// Creates the coordinators, which lead nothing yet.
+    pub fn new(parts: BrokerParts) -> Arc<Broker> {
+        let BrokerParts { config, cluster_id, image, link, replicas, quotas, connector, new_id, clock } = parts;
+        let share_states =
+            ShareCoordinator::new(&config, image.clone(), replicas.clone(), connector.clone(), clock.clone());
+        let share_partitions = SharePartitions::new(
+            config.clone(),
+            image.clone(),
+            replicas.clone(),
+            share_states.clone(),
+            connector.clone(),
+            clock.clone(),
+        );
+        let groups = GroupCoordinator::new(&config, replicas.clone(), share_states.clone(), clock.clone());
+        let transactions = TransactionCoordinator::new(
+            &config,
+            image.clone(),
+            replicas.clone(),
+            groups.clone(),
+            connector,
+            clock.clone(),
+        );
+        Arc::new(Broker {
+            broker_id: config.node_id,
+            cluster_id,
+            config,
+            image,
+            link,
+            replicas,
+            quotas,
+            groups,
+            share_states,
+            share_partitions,
+            transactions,
+            producer_ids: ProducerIds::default(),
+            all_topics: AllTopics::default(),
+            new_id,
+            auto_creation: AutoCreation::default(),
+            clock,
+        })
+    }
 }

@@ -1,16 +1,10 @@
 //! Topic patterns (Kafka's `TopicFilter`): Java regular expressions, separated by commas, which must match the whole topic name.
 
 use fancy_regex::Regex;
+pub use kedge_protocol::internal_topics::is_internal;
 use kedge_security::java_regex;
 
 use crate::Error;
-
-/// Kafka's internal topics.
-const INTERNAL: [&str; 3] = ["__consumer_offsets", "__transaction_state", "__share_group_state"];
-
-pub fn is_internal(topic: &str) -> bool {
-    INTERNAL.contains(&topic)
-}
 
 /// A pattern of topic names.
 #[derive(Debug)]

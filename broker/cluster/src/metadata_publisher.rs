@@ -13,7 +13,8 @@ use std::{
 
 use kedge_coordinator::{
     groups::GroupCoordinator,
-    internal_topics::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC},
+    internal_topics::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC},
+    share_state::ShareCoordinator,
     transactions::TransactionCoordinator,
 };
 use kedge_metadata_state::{Authority, BrokerId, Delta, Image, Touched};
@@ -46,6 +47,8 @@ pub struct Publisher {
     pub groups: Arc<GroupCoordinator>,
     /// Transactional ids of this broker.
     pub transactions: Arc<TransactionCoordinator>,
+    /// The states of share groups.
+    pub share_states: Arc<ShareCoordinator>,
     /// The authorizer, if there is one.
     pub authorizer: Option<Arc<AclAuthorizer>>,
     /// The clients' quotas.
@@ -177,6 +180,13 @@ impl Publisher {
             }
         }
         self.transactions.on_metadata(after);
+        for (partition, leader_epoch) in self.leadership_changes(SHARE_STATE_TOPIC, before, after) {
+            match leader_epoch {
+                Some(leader_epoch) => self.share_states.elected(partition, leader_epoch),
+                None => self.share_states.resigned(partition),
+            }
+        }
+        self.share_states.on_metadata(after, touched);
     }
 
     /// The partitions of a topic that this broker leads no more, and those that it leads in another epoch now.

@@ -397,6 +397,67 @@ kafka_config! {
         /// Which way a group with members may change its protocol.
         group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy", "bidirectional", ANY, ReadOnly;
 
+        /// The maximum number of members in one share group.
+        group_share_max_size: i32 = "group.share.max.size", "200", at_least(1), ReadOnly;
+        /// How long the coordinator waits for the heartbeat of a share group's member.
+        group_share_session_timeout_ms: i32 = "group.share.session.timeout.ms", "45000", at_least(1), ReadOnly;
+        /// The lowest value allowed for the group config `share.session.timeout.ms`.
+        group_share_min_session_timeout_ms: i32 = "group.share.min.session.timeout.ms", "45000", at_least(1), ReadOnly;
+        /// The highest value allowed for the group config `share.session.timeout.ms`.
+        group_share_max_session_timeout_ms: i32 = "group.share.max.session.timeout.ms", "60000", at_least(1), ReadOnly;
+        /// The heartbeat interval of a share group's members.
+        group_share_heartbeat_interval_ms: i32 = "group.share.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// The lowest value allowed for the group config `share.heartbeat.interval.ms`.
+        group_share_min_heartbeat_interval_ms: i32 = "group.share.min.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// The highest value allowed for the group config `share.heartbeat.interval.ms`.
+        group_share_max_heartbeat_interval_ms: i32 = "group.share.max.heartbeat.interval.ms", "15000", at_least(1), ReadOnly;
+        /// The shortest time between two assignments of a share group.
+        group_share_assignment_interval_ms: i32 = "group.share.assignment.interval.ms", "1000", at_least(0), ClusterWide;
+        /// The lowest value allowed for the group config `share.assignment.interval.ms`.
+        group_share_min_assignment_interval_ms: i32 = "group.share.min.assignment.interval.ms", "0", at_least(0), ReadOnly;
+        /// The highest value allowed for the group config `share.assignment.interval.ms`.
+        group_share_max_assignment_interval_ms: i32 = "group.share.max.assignment.interval.ms", "15000", at_least(0), ReadOnly;
+        /// How long a member has to acknowledge a record before it is delivered again.
+        group_share_record_lock_duration_ms: i32 = "group.share.record.lock.duration.ms", "30000", at_least(1000), ReadOnly;
+        /// The lowest value allowed for the group config `share.record.lock.duration.ms`.
+        group_share_min_record_lock_duration_ms: i32 = "group.share.min.record.lock.duration.ms", "15000", at_least(1000), ReadOnly;
+        /// The highest value allowed for the group config `share.record.lock.duration.ms`.
+        group_share_max_record_lock_duration_ms: i32 = "group.share.max.record.lock.duration.ms", "60000", at_least(1000), ReadOnly;
+        /// How often a record is delivered before it is archived.
+        group_share_delivery_count_limit: i32 = "group.share.delivery.count.limit", "5", at_least(2), ReadOnly;
+        /// The lowest value allowed for the group config `share.delivery.count.limit`.
+        group_share_min_delivery_count_limit: i32 = "group.share.min.delivery.count.limit", "2", at_least(2), ReadOnly;
+        /// The highest value allowed for the group config `share.delivery.count.limit`.
+        group_share_max_delivery_count_limit: i32 = "group.share.max.delivery.count.limit", "10", at_least(2), ReadOnly;
+        /// How many records of one partition a share group may have in flight.
+        group_share_partition_max_record_locks: i32 = "group.share.partition.max.record.locks", "2000", at_least(100), ReadOnly;
+        /// The lowest value allowed for the group config `share.partition.max.record.locks`.
+        group_share_min_partition_max_record_locks: i32 = "group.share.min.partition.max.record.locks", "100", at_least(100), ReadOnly;
+        /// The highest value allowed for the group config `share.partition.max.record.locks`.
+        group_share_max_partition_max_record_locks: i32 = "group.share.max.partition.max.record.locks", "4000", at_least(100), ReadOnly;
+        /// The maximum number of share sessions on one broker.
+        group_share_max_share_sessions: i32 = "group.share.max.share.sessions", "2000", at_least(1), ReadOnly;
+        /// The prefix that the name of a dead-letter queue must have.
+        errors_deadletterqueue_topic_name_prefix: String = "errors.deadletterqueue.topic.name.prefix", "dlq.", ANY, ClusterWide;
+        /// Whether a dead-letter queue is created if it does not exist.
+        errors_deadletterqueue_auto_create_topics_enable: bool = "errors.deadletterqueue.auto.create.topics.enable", "false", ANY, ClusterWide;
+        /// The number of partitions with which `__share_group_state` is created.
+        share_coordinator_state_topic_num_partitions: i32 = "share.coordinator.state.topic.num.partitions", "50", at_least(1), ReadOnly;
+        /// The replication factor with which `__share_group_state` is created.
+        share_coordinator_state_topic_replication_factor: Option<i16> = "share.coordinator.state.topic.replication.factor", "", at_least(1), ReadOnly;
+        /// The `min.insync.replicas` with which `__share_group_state` is created, at most its replication factor.
+        share_coordinator_state_topic_min_isr: i16 = "share.coordinator.state.topic.min.isr", "2", at_least(1), ReadOnly;
+        /// The segment size with which `__share_group_state` is created.
+        share_coordinator_state_topic_segment_bytes: i32 = "share.coordinator.state.topic.segment.bytes", "104857600", at_least(1), ReadOnly;
+        /// How often the share coordinator deletes the records of `__share_group_state` that it no longer needs.
+        share_coordinator_state_topic_prune_interval_ms: i32 = "share.coordinator.state.topic.prune.interval.ms", "300000", at_least(1), ReadOnly;
+        /// How many updates of a share partition's state are written between two snapshots of it.
+        share_coordinator_snapshot_update_records_per_snapshot: i32 = "share.coordinator.snapshot.update.records.per.snapshot", "500", at_least(0), ReadOnly;
+        /// How many bytes a coordinator reads at a time while it loads `__share_group_state`.
+        share_coordinator_load_buffer_size: i32 = "share.coordinator.load.buffer.size", "5242880", at_least(1), ReadOnly;
+        /// How long a write to `__share_group_state` waits for replication.
+        share_coordinator_write_timeout_ms: i32 = "share.coordinator.write.timeout.ms", "5000", at_least(1), ReadOnly;
+
         /// Smallest ISR that acks=all is granted with.
         min_insync_replicas: i32 = "min.insync.replicas", "1", at_least(1), ClusterWide;
         /// Whether a partition gives up records rather than wait for a replica.

@@ -419,7 +419,12 @@ const FAMILIES: &[(&str, Effect)] = &[
     ("remote.log.", TIERED),
     ("log.local.retention.", TIERED),
     ("group.consumer.", NoEffect("Kedge uses the uniform assignor unless the members request range")),
-    ("group.share.", Later("share groups are not supported")),
+    (
+        "group.share.",
+        NoEffect("Kedge has one assignor for share groups, and stores their state in __share_group_state"),
+    ),
+    ("share.coordinator.", NoEffect("the share coordinator has no threads, timers or compression of its own")),
+    ("share.fetch.purgatory.purge.interval.requests", PURGATORY),
     ("authorizer.zookeeper.connection.timeout.ms", NoEffect("the node waits for its ACLs without a timeout")),
     ("authorizer.zookeeper.max.in.flight.requests", NoEffect("Kedge has a fixed limit for all requests to ZooKeeper")),
     (

@@ -316,8 +316,14 @@ fn dynamic_keys_are_apaches() {
         let row = rows.iter().find(|row| row[0] == spec.name);
         let dynamic = match row.map(|row| row[1]) {
             // Kafka 4.3 and 4.4 added these.
-            None if ["group.consumer.assignment.interval.ms", "max.decompressed.message.bytes"]
-                .contains(&spec.name) =>
+            None if [
+                "errors.deadletterqueue.auto.create.topics.enable",
+                "errors.deadletterqueue.topic.name.prefix",
+                "group.consumer.assignment.interval.ms",
+                "group.share.assignment.interval.ms",
+                "max.decompressed.message.bytes",
+            ]
+            .contains(&spec.name) =>
             {
                 Dynamic::ClusterWide
             }

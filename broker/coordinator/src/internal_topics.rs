@@ -3,13 +3,13 @@
 use kedge_config::KafkaConfig;
 use kedge_metadata_state::Image;
 pub use kedge_protocol::internal_topics::{
-    OFFSETS_TOPIC as GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC, is_internal,
+    OFFSETS_TOPIC as GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, is_internal,
 };
 use kedge_protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 
 /// The request for a topic that this broker creates automatically (Kafka's `AutoTopicCreationManager.creatableTopic`).
-/// It follows this broker's properties file, and for an internal topic the keys `offsets.topic.*` or
-/// `transaction.state.log.*`.
+/// It follows this broker's properties file, and for an internal topic the keys `offsets.topic.*`,
+/// `transaction.state.log.*` or `share.coordinator.state.topic.*`.
 pub fn creatable(config: &KafkaConfig, topic_name: &str) -> CreatableTopic {
     let set = |name: &str, value: &str| CreatableTopicConfig { name: name.to_owned(), value: Some(value.to_owned()) };
     let (num_partitions, replication_factor, configs) = match topic_name {
@@ -33,6 +33,24 @@ pub fn creatable(config: &KafkaConfig, topic_name: &str) -> CreatableTopic {
                 set("segment.bytes", &config.transaction_state_log_segment_bytes.to_string()),
             ],
         ),
+        SHARE_STATE_TOPIC => {
+            // A small cluster whose file was written before share groups existed could otherwise never create the topic.
+            let unset = config.offsets_topic_replication_factor.min(3);
+            let replication_factor = config.share_coordinator_state_topic_replication_factor.unwrap_or(unset);
+            let configs = vec![
+                set("cleanup.policy", "delete"),
+                set("compression.type", "producer"),
+                set(
+                    "min.insync.replicas",
+                    &config.share_coordinator_state_topic_min_isr.min(replication_factor).to_string(),
+                ),
+                // Only the coordinator knows which records can be deleted.
+                set("retention.bytes", "-1"),
+                set("retention.ms", "-1"),
+                set("segment.bytes", &config.share_coordinator_state_topic_segment_bytes.to_string()),
+            ];
+            (config.share_coordinator_state_topic_num_partitions, replication_factor, configs)
+        }
         _ => (config.num_partitions, config.default_replication_factor, Vec::new()),
     };
     CreatableTopic { name: topic_name.to_owned(), num_partitions, replication_factor, configs, ..Default::default() }
@@ -52,6 +70,7 @@ pub fn shortage(config: &KafkaConfig, image: &Image, topic_name: &str) -> Option
     let is_short = i64::try_from(alive).unwrap_or(i64::MAX) < i64::from(replication_factor);
     let (topic, key) = match topic_name {
         GROUP_METADATA_TOPIC => ("offsets", "offsets.topic.replication.factor"),
+        SHARE_STATE_TOPIC => ("share group state", "share.coordinator.state.topic.replication.factor"),
         _ => ("transactions state", "transaction.state.log.replication.factor"),
     };
     is_short.then(|| {
@@ -61,6 +80,15 @@ pub fn shortage(config: &KafkaConfig, image: &Image, topic_name: &str) -> Option
              not all brokers are up yet."
         )
     })
+}
+
+/// The partition of an internal topic that has a key.
+///
+/// It is Kafka's `Utils.abs(key.hashCode) % partitions`; the hash runs over UTF-16 code units and abs(−2³¹) is 0.
+pub fn partition_of(key: &str, partitions_count: i32) -> i32 {
+    let hash = key.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    let positive = if hash == i32::MIN { 0 } else { hash.abs() };
+    positive % partitions_count.max(1)
 }
 
 #[cfg(test)]
@@ -82,6 +110,19 @@ mod tests {
         config.offsets_topic_segment_bytes = 99;
         let offsets = "cleanup.policy=compact segment.bytes=99 compression.type=producer";
         assert_eq!(shown(&config, GROUP_METADATA_TOPIC), (7, 1, offsets.to_owned()));
+    }
+
+    #[test]
+    fn the_share_state_topic_fits_a_small_cluster_and_has_no_retention() {
+        let mut config = KafkaConfig::for_test();
+        let configs = |min_isr| {
+            format!(
+                "cleanup.policy=delete compression.type=producer min.insync.replicas={min_isr} retention.bytes=-1 retention.ms=-1 segment.bytes=104857600"
+            )
+        };
+        assert_eq!(shown(&config, SHARE_STATE_TOPIC), (50, 1, configs(1)));
+        config.offsets_topic_replication_factor = 5;
+        assert_eq!(shown(&config, SHARE_STATE_TOPIC), (50, 3, configs(2)));
     }
 
     #[test]

@@ -1,10 +1,11 @@
-//! The group coordinator and the transaction coordinator.
+//! The group coordinator, the transaction coordinator and the share coordinator.
 //!
 //! Each coordinator stores its state in an internal topic, and a broker serves the partitions of that topic that it
 //! leads. `shards` runs one `shard` task for each such partition, and each shard drives a state machine. Begin reading
 //! with the interface of these state machines, in [`machine`].
 //!
-//! - [`groups`]: consumer groups and their committed offsets.
+//! - [`groups`]: consumer groups with their committed offsets, and the members of share groups.
+//! - [`share_state`]: which records each share group has completed.
 //! - [`transactions`]: transactional IDs, and the markers that complete their transactions.
 //! - [`producer_ids`]: assigns producer IDs from blocks that the controller allocates.
 //! - [`internal_topics`]: identifies the internal topics and defines how they are created.
@@ -31,4 +32,5 @@ pub mod name_regex;
 pub mod producer_ids;
 mod shard;
 mod shards;
+pub mod share_state;
 pub mod transactions;

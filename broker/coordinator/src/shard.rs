@@ -102,9 +102,10 @@ pub(crate) struct ShardContext<M: Machine> {
 
 type RunErrand<M> = dyn Fn(<M as Machine>::Errand, ShardTerm) -> BoxFuture<'static, Event<M>> + Send + Sync;
 
-/// Under which leader epoch a shard serves, and since when.
+/// Which partition a shard serves, under which leader epoch, and since when.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ShardTerm {
+    pub(crate) id: TopicIdPartition,
     pub(crate) leader_epoch: i32,
     pub(crate) since: Instant,
 }
@@ -419,7 +420,7 @@ impl<M: Machine> Shard<M> {
 
     /// Runs the machine's errands side by side, until the shard is closed.
     async fn run_errands(&self) {
-        let term = ShardTerm { leader_epoch: self.leader_epoch, since: Instant::now() };
+        let term = ShardTerm { id: self.id, leader_epoch: self.leader_epoch, since: Instant::now() };
         let mut running = FuturesUnordered::new();
         loop {
             let Ok(errands) = self.lock().active().map(|active| std::mem::take(&mut active.errands)) else { return };

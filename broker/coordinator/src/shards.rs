@@ -1,8 +1,11 @@
 //! The partitions of an internal topic that this broker leads: a shard each, from the election to the end of the leadership.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
-use kedge_metadata_state::{TopicId, TopicIdPartition};
+use kedge_metadata_state::{Image, TopicId, TopicIdPartition, Touched};
 use kedge_metrics::Sensor;
 use kedge_protocol::ErrorCode;
 use parking_lot::{Mutex, MutexGuard};
@@ -127,6 +130,23 @@ impl<M: Machine> Shards<M> {
 
     pub(crate) fn all(&self) -> Vec<Arc<Shard<M>>> {
         self.directory().shards.values().cloned().collect()
+    }
+
+    /// Tells every machine which topics a change of the metadata has deleted. A topic that a replaced image lacks does not count,
+    /// because a recovery of the metadata can bring it back.
+    pub(crate) fn tell_deleted_topics(
+        &self,
+        image: &Image,
+        touched: &Touched,
+        tell: fn(&mut M, i64, &BTreeSet<TopicId>),
+    ) {
+        let is_gone = |topic_id: &&TopicId| !touched.image_replaced && !image.topics.by_id.contains_key(*topic_id);
+        let deleted: Arc<BTreeSet<TopicId>> =
+            Arc::new(touched.topics_deleted.keys().filter(is_gone).copied().collect());
+        for shard in if deleted.is_empty() { Vec::new() } else { self.all() } {
+            let deleted = deleted.clone();
+            shard.tell(move |machine, now_ms| tell(machine, now_ms, &deleted));
+        }
     }
 
     /// What `read` finds in every machine, and whether some are still being loaded.

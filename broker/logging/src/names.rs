@@ -29,6 +29,7 @@ const KAFKA_NAMES: &[(&str, &[&str])] = &[
     ("kedge_controller_shell.runtime.state_changes", &[STATE_CHANGES]),
     ("kedge_coordinator", &["kafka.coordinator.group.GroupCoordinator", "org.apache.kafka.coordinator.group"]),
     ("kedge_coordinator.producer_ids", &["kafka.coordinator.transaction"]),
+    ("kedge_coordinator.share_state", &["org.apache.kafka.coordinator.share"]),
     ("kedge_coordinator.transactions", &["kafka.coordinator.transaction.TransactionCoordinator"]),
     ("kedge_log", &["kafka.log.UnifiedLog", "org.apache.kafka.storage"]),
     ("kedge_log.cleaner", &[CLEANER]),

@@ -136,6 +136,7 @@ pub(super) struct Connection {
     wrong_node: WrongNodeDetector,
     payer: Payer,
     turn: Arc<Turn>,
+    attachment: Arc<crate::context::Attachment>,
     /// What was read beyond the last frame, [`FIRST_READ_BYTES`](crate::limits::FIRST_READ_BYTES) at most.
     read_ahead: BytesMut,
     pipeline: Pipeline,
@@ -164,6 +165,7 @@ impl Connection {
             task: shared.requests.new_task(),
             payer: Payer::new(shared.quotas.clone()),
             turn: Turn::new(shared.responses.clone()),
+            attachment: Arc::default(),
             idle_limit: IdleLimit::new(shared.limits.idle, shutdown.clone()),
             shared,
             shutdown,
@@ -265,7 +267,9 @@ impl Connection {
             let (frame, _share) = self.read_frame(&bounds).await?;
             let api_key = ApiKey(i16::from_be_bytes([frame[0], frame[1]]));
             // At a Fetch: whoever sent it connects anew and asks again, and nothing is in doubt.
-            if api_key == ApiKey::FETCH && matches!(&self.stream, Stream::KernelTls(tls) if tls.is_spent()) {
+            if matches!(api_key, ApiKey::FETCH | ApiKey::SHARE_FETCH)
+                && matches!(&self.stream, Stream::KernelTls(tls) if tls.is_spent())
+            {
                 return Err(Ended::KeySpent);
             }
             if let (Some(sasl), Some(session)) = (&shared.sasl, &self.session) {
@@ -397,6 +401,7 @@ impl Connection {
             refusals: self.shared.census.refusals.clone(),
             payer: Some(self.payer.clone()),
             turn: self.turn.clone(),
+            connection: self.attachment.clone(),
         };
         self.shared.census.old_clients.note(&context, || self.shared.clock.now_ms());
         let log_entry = LogEntry::begin(&context, &frame, self.peer, self.shared.security_protocol());

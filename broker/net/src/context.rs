@@ -1,6 +1,10 @@
 //! Who sent a request, over what, and may they do that. Rebuilt from an Envelope when a broker forwards.
 
-use std::{net::IpAddr, sync::Arc};
+use std::{
+    any::Any,
+    net::IpAddr,
+    sync::{Arc, OnceLock},
+};
 
 pub use kedge_metadata_state::acl::{Operation, ResourceType};
 use kedge_metadata_state::{MonotonicTime, acl::CLUSTER_NAME};
@@ -124,6 +128,17 @@ impl Authorizer for AllowAll {
     }
 }
 
+/// A value that a handler keeps with a connection.
+#[derive(Debug, Default)]
+pub struct Attachment(OnceLock<Box<dyn Any + Send + Sync>>);
+
+impl Attachment {
+    /// The connection's value, which `new` makes if there is none. All callers must use the same type.
+    pub fn attach<T: Any + Send + Sync>(&self, new: impl FnOnce() -> T) -> &T {
+        self.0.get_or_init(|| Box::new(new())).downcast_ref().expect("a connection has one type of attachment")
+    }
+}
+
 /// Everything a handler may want to know about a request beside its body.
 #[derive(Clone, Debug)]
 pub struct RequestContext {
@@ -157,6 +172,8 @@ pub struct RequestContext {
     pub payer: Option<Payer>,
     /// What a handler waits for before it builds a large response.
     pub turn: Arc<Turn>,
+    /// What is dropped when the connection has closed, and its requests have ended.
+    pub connection: Arc<Attachment>,
 }
 
 impl RequestContext {
@@ -178,6 +195,7 @@ impl RequestContext {
             refusals: Arc::default(),
             payer: None,
             turn: Turn::unlimited(),
+            connection: Arc::default(),
         }
     }
 

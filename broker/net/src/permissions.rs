@@ -12,7 +12,7 @@ use crate::context::{Operation::*, ResourceType, ResourceType::*};
 /// An operation on a type of resource.
 pub type Permission = (crate::context::Operation, ResourceType);
 
-/// Every API of Kafka 3.9 and of Kedge's own. Permissions are asked for in this order; which of them are needed, and which are
+/// Every API of Kafka that has a schema, and Kedge's own. Permissions are asked for in this order; which of them are needed, and which are
 /// alternatives, the handler says.
 const PERMISSIONS: &[(ApiKey, &[Permission])] = &[
     // Records.
@@ -49,6 +49,19 @@ const PERMISSIONS: &[(ApiKey, &[Permission])] = &[
     (ApiKey::CONSUMER_GROUP_DESCRIBE, &[(Describe, Group), (Describe, Topic)]),
     (ApiKey::DELETE_GROUPS, &[(Delete, Group)]),
     (ApiKey::LIST_GROUPS, &[(Describe, Cluster), (Describe, Group)]),
+    // Share groups.
+    (ApiKey::SHARE_GROUP_HEARTBEAT, &[(Read, Group), (Describe, Topic)]),
+    (ApiKey::SHARE_GROUP_DESCRIBE, &[(Describe, Group), (Describe, Topic)]),
+    (ApiKey::SHARE_FETCH, &[(Read, Group), (Read, Topic)]),
+    (ApiKey::SHARE_ACKNOWLEDGE, &[(Read, Group), (Read, Topic)]),
+    (ApiKey::DESCRIBE_SHARE_GROUP_OFFSETS, &[(Describe, Group), (Describe, Topic)]),
+    (ApiKey::ALTER_SHARE_GROUP_OFFSETS, &[(Read, Group), (Read, Topic)]),
+    (ApiKey::DELETE_SHARE_GROUP_OFFSETS, &[(Delete, Group), (Read, Topic)]),
+    (ApiKey::INITIALIZE_SHARE_GROUP_STATE, &[(ClusterAction, Cluster)]),
+    (ApiKey::READ_SHARE_GROUP_STATE, &[(ClusterAction, Cluster)]),
+    (ApiKey::WRITE_SHARE_GROUP_STATE, &[(ClusterAction, Cluster)]),
+    (ApiKey::DELETE_SHARE_GROUP_STATE, &[(ClusterAction, Cluster)]),
+    (ApiKey::READ_SHARE_GROUP_STATE_SUMMARY, &[(ClusterAction, Cluster)]),
     // Transactions.
     (ApiKey::INIT_PRODUCER_ID, &[(Write, TransactionalId), (IdempotentWrite, Cluster), (Write, Topic)]),
     (ApiKey::ADD_PARTITIONS_TO_TXN, &[(ClusterAction, Cluster), (Write, TransactionalId), (Write, Topic)]),

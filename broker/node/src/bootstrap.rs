@@ -286,8 +286,8 @@ mod tests {
              with a supported --release-version"
         );
         assert_eq!(
-            problem(&file(&[ours(), level("share.version", 1)])),
-            "FILE: feature share.version at level 1 is not supported; format the directory with --feature share.version=0"
+            problem(&file(&[ours(), level("streams.version", 1)])),
+            "FILE: feature streams.version at level 1 is not supported; format the directory with --feature streams.version=0"
         );
         assert!(decode(&file(&[ours(), level("kraft.version", 0)]), "FILE").is_ok());
         let topic = MetadataRecord::Topic(Default::default());

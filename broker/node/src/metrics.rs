@@ -19,7 +19,7 @@ pub use kedge_monitoring::Page;
 pub use self::{
     cleaner::collect_cleaner,
     cluster::{collect_broker_state, collect_cluster, collect_controller_events},
-    coordinators::{collect_groups, collect_load_times},
+    coordinators::{collect_groups, collect_load_times, collect_shares},
     migration::{CanaryFigures, MigrationView, collect_migration},
     process::{collect_info, collect_process},
     quorum::{QuorumCollector, QuorumView, collect_metadata_loading},

@@ -338,6 +338,8 @@ impl Node {
             broker.copy_writer.stop().await;
             broker.services.transactions.shutdown();
             broker.services.groups.shutdown();
+            broker.services.share_partitions.shutdown();
+            broker.services.share_states.shutdown();
             broker.services.replicas.shutdown().await;
             if let Some(zookeeper) = self.zookeeper {
                 zookeeper.stop().await;

@@ -21,8 +21,15 @@ pub(super) const VERIFICATION: &str = "transaction.partition.verification.enable
 pub(super) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 /// The dynamic broker configs that other parts than the logs read from the image.
-const LOOKED_UP: [&str; 4] =
-    ["group.consumer.assignment.interval.ms", "min.insync.replicas", UNCLEAN_LEADER_ELECTION, VERIFICATION];
+const LOOKED_UP: [&str; 7] = [
+    "errors.deadletterqueue.auto.create.topics.enable",
+    "errors.deadletterqueue.topic.name.prefix",
+    "group.consumer.assignment.interval.ms",
+    "group.share.assignment.interval.ms",
+    "min.insync.replicas",
+    UNCLEAN_LEADER_ELECTION,
+    VERIFICATION,
+];
 
 /// Topic configs that decide which records are removed.
 const CLEANUP_KEYS: [&str; 5] =

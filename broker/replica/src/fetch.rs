@@ -256,7 +256,7 @@ impl Gathered<'_> {
     }
 }
 
-fn check_of(is_trusted: bool) -> SliceCheck {
+pub(crate) fn check_of(is_trusted: bool) -> SliceCheck {
     if is_trusted || has_bug(PlantedBug::OldRecordsAreNotChecked) {
         SliceCheck::Headers
     } else {

@@ -76,6 +76,7 @@ mod idle_mark;
 mod isr;
 mod last_replica;
 mod leader;
+mod led_log;
 pub mod link;
 mod log_comparison;
 mod log_dirs;
@@ -122,6 +123,7 @@ pub use condition::{DamagedReplica, ReplicaCondition};
 pub use config::{ReplicaConfig, ScrubConfig};
 pub use dynamic_configs::{broker_config, unapplied_configs};
 pub use kedge_log::{Guard, ProducerEntry};
+pub use led_log::{LedLog, LogWatch, ReadBatches};
 pub use metrics::{
     IsrGauges, PartitionGauges, PartitionTraffic, ReplicaGauges, ReplicaMetrics, ThrottledRates, TopicMetrics,
 };

@@ -185,7 +185,7 @@ pub struct Partition {
     topic_name: String,
     /// Another one once the replica has moved to another log directory, which takes the change lock.
     log: RwLock<Arc<PartitionLog>>,
-    context: Arc<ReplicaContext>,
+    pub(crate) context: Arc<ReplicaContext>,
     /// Its topic's counters.
     pub(super) topic_metrics: Arc<TopicMetrics>,
     /// Bytes that clients sent and read.

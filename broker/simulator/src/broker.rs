@@ -6,7 +6,11 @@ use std::{
     time::Duration,
 };
 
-use kedge_api::{handlers::broker_apis, services::Broker, settings};
+use kedge_api::{
+    handlers::broker_apis,
+    services::{Broker, BrokerParts},
+    settings,
+};
 use kedge_cluster::{
     controller_link::kraft::KRaftLink,
     lifecycle::{BrokerState, Lifecycle},
@@ -14,7 +18,6 @@ use kedge_cluster::{
     metadata_publisher::Publisher,
 };
 use kedge_config::KafkaConfig;
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::{LogError, LogManager, MetaProperties, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Dialect, Image, MetadataVersion,
@@ -143,25 +146,8 @@ fn services(config: &Arc<KafkaConfig>, site: &Arc<Site>, agreed: &Agreed) -> Res
         connector.clone(),
         clock.clone(),
     );
-    let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
-    let transactions =
-        TransactionCoordinator::new(config, image.clone(), replicas.clone(), groups.clone(), connector, clock.clone());
-    Ok(Arc::new(Broker {
-        broker_id,
-        cluster_id: CLUSTER_ID.to_owned(),
-        config: config.clone(),
-        image,
-        link,
-        groups,
-        transactions,
-        replicas,
-        quotas: settings::quotas(config),
-        producer_ids: ProducerIds::default(),
-        all_topics: Default::default(),
-        new_id,
-        auto_creation: Default::default(),
-        clock,
-    }))
+    let (config, cluster_id, quotas) = (config.clone(), CLUSTER_ID.to_owned(), settings::quotas(config));
+    Ok(Broker::new(BrokerParts { config, cluster_id, image, link, replicas, quotas, connector, new_id, clock }))
 }
 
 /// As `kedge storage format` does, once.
@@ -209,6 +195,7 @@ async fn live(services: Arc<Broker>, site: Arc<Site>, agreed: Agreed, own: Regis
         replicas: services.replicas.clone(),
         groups: services.groups.clone(),
         transactions: services.transactions.clone(),
+        share_states: services.share_states.clone(),
         authorizer: None,
         quotas: services.quotas.clone(),
         is_loaded,

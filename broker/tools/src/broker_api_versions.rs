@@ -14,18 +14,6 @@ const TOOL: &str = "broker-api-versions";
 const CLIENT_ID: &str = "kedge-broker-api-versions";
 /// How long Apache's tool waits for one answer.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// APIs that Kafka 3.9 names and has no stable version of.
-const SHARE_APIS: [(i16, &str); 9] = [
-    (76, "ShareGroupHeartbeat"),
-    (77, "ShareGroupDescribe"),
-    (78, "ShareFetch"),
-    (79, "ShareAcknowledge"),
-    (83, "InitializeShareGroupState"),
-    (84, "ReadShareGroupState"),
-    (85, "WriteShareGroupState"),
-    (86, "DeleteShareGroupState"),
-    (87, "ReadShareGroupStateSummary"),
-];
 
 /// Arguments of `kedge broker-api-versions`.
 #[derive(Debug, Args)]
@@ -60,15 +48,14 @@ pub fn run(args: &BrokerApiVersionsArgs, out: &mut impl Write) -> Result<(), Too
 /// A line for each API that the broker serves or that we know, in Java's words.
 fn described(served: impl Iterator<Item = (i16, (i16, i16))>) -> String {
     let of_brokers = API_INFO.iter().filter(|api| api.zk_broker || api.broker);
-    let known = of_brokers.map(|api| (api.key.0, api.name)).chain(SHARE_APIS);
+    let known = of_brokers.map(|api| (api.key.0, api.name));
     let mut lines: BTreeMap<i16, String> =
         known.map(|(key, name)| (key, format!("{name}({key}): UNSUPPORTED"))).collect();
     for (key, (lowest, highest)) in served {
-        let share = SHARE_APIS.iter().find(|(share, _)| *share == key).map(|(_, name)| (*name, 0, 0));
         let ours =
             ApiKey(key).info().map(|&ApiInfo { name, min_version, max_version, .. }| (name, min_version, max_version));
         let range = if lowest == highest { lowest.to_string() } else { format!("{lowest} to {highest}") };
-        let line = match ours.or(share) {
+        let line = match ours {
             None => format!("UNKNOWN({key}): {range}"),
             Some((name, _, ours)) if ours < lowest => format!("{name}({key}): {range} [unusable: node too new]"),
             Some((name, ours, _)) if highest < ours => format!("{name}({key}): {range} [unusable: node too old]"),

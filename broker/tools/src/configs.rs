@@ -508,7 +508,8 @@ async fn names(client: &mut AdminClient, named: Named) -> Result<BTreeSet<String
 
 /// The groups that exist, and those that only have configs.
 async fn group_ids(client: &mut AdminClient) -> Result<BTreeSet<String>, ToolError> {
-    let mut ids: BTreeSet<String> = listed(client).await?.into_iter().map(|group| group.name).collect();
+    let mut ids: BTreeSet<String> =
+        listed(client, &["consumer", "share", ""]).await?.into_iter().map(|group| group.name).collect();
     let (error_code, configured) = resource_names(client, GROUP_RESOURCE).await?;
     // A user without permissions on the cluster can still describe the groups that exist.
     if error_code != ErrorCode::CLUSTER_AUTHORIZATION_FAILED.0 {

@@ -1,5 +1,5 @@
 //! `kedge groups`: Kafka 3.9's `kafka-consumer-groups.sh`: list, describe, delete, and reset or delete the offsets of a
-//! group.
+//! group. With `--share`, it is Kafka 4.4's `kafka-share-groups.sh`.
 //!
 //! As there, what a broker refuses is told on standard output and the exit code stays 0; only wrong flags end with 1. Unlike there,
 //! rows stand in the order of topic and partition, and each on a line of its own (3.9 prints those of --reset-offsets and
@@ -31,6 +31,7 @@ mod describe;
 pub(crate) mod list;
 mod list_offsets;
 mod reset;
+mod share;
 mod times;
 
 const TOOL: &str = "groups";
@@ -51,6 +52,9 @@ pub(crate) type Offsets = BTreeMap<TopicPartition, i64>;
 pub struct GroupsArgs {
     #[command(flatten)]
     connection: Connection,
+    /// Acts on share groups instead of consumer groups.
+    #[arg(long)]
+    share: bool,
     /// Lists the consumer groups.
     #[arg(long)]
     list: bool,
@@ -156,19 +160,30 @@ pub fn run(args: &GroupsArgs, out: &mut impl Write) -> Result<(), ToolError> {
     let mut client = args.connection.required_client(TOOL)?.with_timeout(Duration::from_millis(args.timeout));
     let done = block_on(async {
         match action {
-            Action::List(columns) => Ok(columns.table(&listed(&mut client).await?)),
+            Action::List(columns) => Ok(columns.table(&listed(&mut client, args.protocol_types()).await?)),
             Action::Describe(shown) => describe(args, shown, &mut client).await,
             Action::Delete => delete(args, &mut client).await,
             Action::Reset(goal) => reset::run(args, goal, &mut client).await,
+            Action::DeleteOffsets(topics) if args.share => share::delete_offsets(args, topics, &mut client).await,
             Action::DeleteOffsets(topics) => delete_offsets::run(args, topics, &mut client).await,
         }
     });
-    let text =
-        done.unwrap_or_else(|error| format!("\nError: Executing consumer group command failed due to {error}\n"));
+    let text = done
+        .unwrap_or_else(|error| format!("\nError: Executing {} group command failed due to {error}\n", args.kind()));
     Ok(out.write_all(text.as_bytes())?)
 }
 
 impl GroupsArgs {
+    /// What the groups are called in messages.
+    fn kind(&self) -> &'static str {
+        if self.share { "share" } else { "consumer" }
+    }
+
+    /// The protocol types of the groups. As in Apache Kafka, a group that has only offsets, and so no type, is a consumer group.
+    fn protocol_types(&self) -> &'static [&'static str] {
+        if self.share { &["share"] } else { &["consumer", ""] }
+    }
+
     fn action(&self) -> Result<Action, ToolError> {
         let actions = [self.list, self.describe, self.delete, self.reset_offsets, self.delete_offsets];
         if actions.into_iter().filter(|given| *given).count() != 1 {
@@ -272,7 +287,7 @@ impl GroupsArgs {
         if !self.all_groups {
             return Ok(self.group.clone());
         }
-        Ok(listed(client).await?.into_iter().map(|group| group.name).collect())
+        Ok(listed(client, self.protocol_types()).await?.into_iter().map(|group| group.name).collect())
     }
 }
 
@@ -302,6 +317,10 @@ async fn describe(args: &GroupsArgs, shown: Shown, client: &mut AdminClient) -> 
     groups.sort();
     let mut text = String::new();
     for group in &groups {
+        if args.share {
+            text.push_str(&share::describe(client, group, shown, args.verbose).await?);
+            continue;
+        }
         let view = view(client, group, shown).await?;
         if let Some(warning) = view.warning() {
             eprintln!("{warning}");
@@ -397,6 +416,11 @@ async fn committed(client: &mut AdminClient, group: &str) -> Result<Offsets, Too
 async fn delete(args: &GroupsArgs, client: &mut AdminClient) -> Result<String, ToolError> {
     let (mut deleted, mut failed) = (Vec::new(), String::new());
     for group in args.groups(client).await? {
+        // The request would delete a group of any kind.
+        if args.share && share::described(client, &group).await?.is_none() {
+            failed.push_str(&format!("* Group '{group}' could not be deleted due to: it is not a share group\n"));
+            continue;
+        }
         let make = |_| DeleteGroupsRequest { groups_names: vec![group.clone()] };
         let is_stale = |answer: &kedge_protocol::messages::DeleteGroupsResponse| {
             answer.results.iter().any(|result| is_coordinator_elsewhere(result.error_code))
@@ -408,15 +432,15 @@ async fn delete(args: &GroupsArgs, client: &mut AdminClient) -> Result<String, T
             _ => failed.push_str(&format!("* Group '{group}' could not be deleted due to: {}\n", refusal(code, None))),
         }
     }
-    let deleted = deleted.join(", ");
+    let (deleted, kind) = (deleted.join(", "), args.kind());
     if failed.is_empty() {
-        return Ok(format!("Deletion of requested consumer groups ('{deleted}') was successful.\n"));
+        return Ok(format!("Deletion of requested {kind} groups ('{deleted}') was successful.\n"));
     }
     let others = match deleted.is_empty() {
         true => String::new(),
-        false => format!("\nThese consumer groups were deleted successfully: '{deleted}'\n"),
+        false => format!("\nThese {kind} groups were deleted successfully: '{deleted}'\n"),
     };
-    Ok(format!("\nError: Deletion of some consumer groups failed:\n{failed}{others}"))
+    Ok(format!("\nError: Deletion of some {kind} groups failed:\n{failed}{others}"))
 }
 
 #[cfg(test)]

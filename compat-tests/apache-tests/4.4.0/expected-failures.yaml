@@ -202,9 +202,9 @@
       - LogDirFailureTest#testLogDirNotificationTimeout
 
 - kind: limit
-  reason: The test also expects the APIs or features of share and streams groups, besides checking others.
+  reason: The test also expects the APIs or features of streams groups, besides checking others.
   fails_with:
-    "expected: <6> but was: <4>":
+    "expected: <6> but was: <5>":
       - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis
       - ApiVersionsRequestTest#testApiVersionsRequestMetadataClusterCheckPass
       - ApiVersionsRequestTest#testApiVersionsRequestThroughControllerListener
@@ -237,6 +237,7 @@
       - ConfigCommandIntegrationTest#testUpdateBrokerConfigNotAffectedByInvalidConfig
     "expected: <2097152>":
       - DynamicConfigChangeTest#testDynamicGroupCoordinatorConfigChange
+      - DynamicConfigChangeTest#testDynamicShareCoordinatorConfigChange
 
 - kind: jvm
   reason: The test reads what a metrics reporter or the Raft client in its own JVM has seen.
@@ -263,6 +264,7 @@
       - ClusterToolTest#testListEndpointsArgumentWithBootstrapServer[2]
       - DescribeLogDirsRequestTest#testDescribeLogDirsRequest
       - DynamicConfigChangeTest#testDynamicGroupConfigChange
+      - DynamicConfigChangeTest#testDynamicShareGroupConfigChange
       - DynamicConfigChangeTest#testDynamicTopicConfigChange
       - DynamicConfigChangeTest#testIpQuotaConfigChange
       - DynamicConfigChangeTest#testIpQuotaInitialization
@@ -333,6 +335,14 @@
       - UserQuotaTest#testThrottledRequest
 
 - kind: not-run
+  reason: The test expects a call with a timeout of 1 ms to fail. Whether Kedge answers within that time depends on the machine.
+  tests:
+    - DescribeConsumerGroupTest#testDescribeGroupMembersWithShortInitializationTimeout
+    - DescribeConsumerGroupTest#testDescribeGroupOffsetsWithShortInitializationTimeout
+    - DescribeConsumerGroupTest#testDescribeGroupStateWithShortInitializationTimeout
+    - DescribeConsumerGroupTest#testDescribeGroupWithShortInitializationTimeout
+
+- kind: not-run
   reason: The test needs a broker's metadata image. Before that, it can find a controller not registered yet, which depends on timing.
   tests:
     - KRaftClusterTest#testUnregisterController
@@ -346,53 +356,8 @@
     - TransactionsTest#testBumpTransactionalEpochWithTV2Enabled
 
 - kind: not-run
-  reason: The test needs share groups or streams groups.
+  reason: The test needs streams groups.
   tests:
-    - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithGroupReadAndTopicReadAcl
-    - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithOperationAll
-    - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithoutGroupReadAcl
-    - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithoutGroupReadOrTopicReadAcl
-    - AuthorizerIntegrationTest#testAlterShareGroupOffsetsWithoutTopicReadAcl
-    - AuthorizerIntegrationTest#testDeleteShareGroupOffsetsWithGroupDeleteAndTopicReadAcl
-    - AuthorizerIntegrationTest#testDeleteShareGroupOffsetsWithOperationAll
-    - AuthorizerIntegrationTest#testDeleteShareGroupOffsetsWithoutGroupDeleteAcl
-    - AuthorizerIntegrationTest#testDeleteShareGroupOffsetsWithoutGroupDeleteOrTopicReadAcl
-    - AuthorizerIntegrationTest#testDeleteShareGroupOffsetsWithoutTopicReadAcl
-    - AuthorizerIntegrationTest#testDeleteShareGroupStateWithClusterAcl
-    - AuthorizerIntegrationTest#testDeleteShareGroupStateWithOperationAll
-    - AuthorizerIntegrationTest#testDeleteShareGroupStateWithoutClusterAcl
-    - AuthorizerIntegrationTest#testDescribeShareGroupOffsetsWithGroupDescribeAndTopicDescribeAcl
-    - AuthorizerIntegrationTest#testDescribeShareGroupOffsetsWithOperationAll
-    - AuthorizerIntegrationTest#testDescribeShareGroupOffsetsWithoutGroupDescribeAcl
-    - AuthorizerIntegrationTest#testDescribeShareGroupOffsetsWithoutGroupDescribeOrTopicDescribeAcl
-    - AuthorizerIntegrationTest#testDescribeShareGroupOffsetsWithoutTopicDescribeAcl
-    - AuthorizerIntegrationTest#testInitializeShareGroupStateWithClusterAcl
-    - AuthorizerIntegrationTest#testInitializeShareGroupStateWithOperationAll
-    - AuthorizerIntegrationTest#testInitializeShareGroupStateWithoutClusterAcl
-    - AuthorizerIntegrationTest#testReadShareGroupStateSummaryWithClusterAcl
-    - AuthorizerIntegrationTest#testReadShareGroupStateSummaryWithOperationAll
-    - AuthorizerIntegrationTest#testReadShareGroupStateSummaryWithoutClusterAcl
-    - AuthorizerIntegrationTest#testReadShareGroupStateWithClusterAcl
-    - AuthorizerIntegrationTest#testReadShareGroupStateWithOperationAll
-    - AuthorizerIntegrationTest#testReadShareGroupStateWithoutClusterAcl
-    - AuthorizerIntegrationTest#testShareAcknowledgeFetchWithoutGroupReadAcl
-    - AuthorizerIntegrationTest#testShareAcknowledgeWithGroupReadAndTopicReadAcl
-    - AuthorizerIntegrationTest#testShareAcknowledgeWithOperationAll
-    - AuthorizerIntegrationTest#testShareAcknowledgeWithoutGroupReadOrTopicReadAcl
-    - AuthorizerIntegrationTest#testShareFetchWithGroupReadAndTopicReadAcl
-    - AuthorizerIntegrationTest#testShareFetchWithOperationAll
-    - AuthorizerIntegrationTest#testShareFetchWithoutGroupReadAcl
-    - AuthorizerIntegrationTest#testShareFetchWithoutGroupReadOrTopicReadAcl
-    - AuthorizerIntegrationTest#testShareFetchWithoutTopicReadAcl
-    - AuthorizerIntegrationTest#testShareGroupDescribeWithGroupDescribeAndTopicDescribeAcl
-    - AuthorizerIntegrationTest#testShareGroupDescribeWithOperationAll
-    - AuthorizerIntegrationTest#testShareGroupDescribeWithoutGroupDescribeAcl
-    - AuthorizerIntegrationTest#testShareGroupDescribeWithoutGroupDescribeOrTopicDescribeAcl
-    - AuthorizerIntegrationTest#testShareGroupHeartbeatWithGroupReadAndTopicDescribeAcl
-    - AuthorizerIntegrationTest#testShareGroupHeartbeatWithOperationAll
-    - AuthorizerIntegrationTest#testShareGroupHeartbeatWithoutGroupReadAcl
-    - AuthorizerIntegrationTest#testShareGroupHeartbeatWithoutGroupReadOrTopicDescribeAcl
-    - AuthorizerIntegrationTest#testShareGroupHeartbeatWithoutTopicDescribeAcl
     - AuthorizerIntegrationTest#testStreamsGroupDescribeWithGroupDescribeAndTopicDescribeAcl
     - AuthorizerIntegrationTest#testStreamsGroupDescribeWithOperationAll
     - AuthorizerIntegrationTest#testStreamsGroupDescribeWithoutGroupDescribeAcl
@@ -404,17 +369,12 @@
     - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutGroupReadOrTopicDescribeAcl
     - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutInternalTopicCreateAcl
     - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutTopicDescribeAcl
-    - AuthorizerIntegrationTest#testWriteShareGroupStateWithClusterAcl
-    - AuthorizerIntegrationTest#testWriteShareGroupStateWithOperationAll
-    - AuthorizerIntegrationTest#testWriteShareGroupStateWithoutClusterAcl
     - ConfigCommandIntegrationTest#testAlterStreamsGroupHeartbeatInterval
     - ConfigCommandIntegrationTest#testAlterStreamsGroupNumOfStandbyReplicas
     - ConfigCommandIntegrationTest#testAlterStreamsGroupNumWarmupReplicas
     - ConfigCommandIntegrationTest#testAlterStreamsGroupSessionTimeout
     - ConfigCommandIntegrationTest#testAlterStreamsGroupTaskOffsetInterval
     - ConfigCommandIntegrationTest#testDescribeStreamsGroupConfigs
-    - DynamicConfigChangeTest#testDynamicShareCoordinatorConfigChange
-    - DynamicConfigChangeTest#testDynamicShareGroupConfigChange
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupDeleted
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupMemberJoiningAndLeaving
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleStreamsGroup
@@ -422,9 +382,7 @@
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroupAndTombstoneRemoved
     - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithStreamsGroupMemberLeavingAndRejoining
     - GroupCoordinatorIntegrationTest#testRecreatingConsumerOffsetsTopicWithStreamsGroup
-    - PlaintextAdminIntegrationTest#testAlterShareGroupOffsets
     - PlaintextAdminIntegrationTest#testAlterStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testDeleteShareGroupOffsets
     - PlaintextAdminIntegrationTest#testDeleteStreamsGroupOffsets
     - PlaintextAdminIntegrationTest#testDeleteStreamsGroups
     - PlaintextAdminIntegrationTest#testDescribeStreamsGroups
@@ -432,6 +390,4 @@
     - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsNotReady
     - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsWithTopologyDescription
     - PlaintextAdminIntegrationTest#testListGroups
-    - PlaintextAdminIntegrationTest#testListShareGroupOffsets
     - PlaintextAdminIntegrationTest#testListStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testShareGroups

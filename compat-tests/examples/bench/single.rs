@@ -2,8 +2,8 @@
 
 use std::process::Command;
 
-use kedge_harness::{SOON, benchmark::System, node::Node, partitions::Topics};
-use kedge_real_parts::{KafkaConfig, ManagedProcess};
+use kedge_harness::{SOON, benchmark::System, cluster::with_all, node::Node, partitions::Topics};
+use kedge_real_parts::{KafkaConfig, ManagedProcess, Properties};
 
 use crate::cases::Subject;
 
@@ -18,7 +18,11 @@ pub(crate) struct SingleBroker {
 
 impl SingleBroker {
     pub(crate) fn start(subject: &Subject) -> SingleBroker {
-        let config = KafkaConfig::kraft_combined(&subject.site, 1).unwrap();
+        SingleBroker::start_with(subject, &Properties::new())
+    }
+
+    pub(crate) fn start_with(subject: &Subject, properties: &Properties) -> SingleBroker {
+        let config = with_all(KafkaConfig::kraft_combined(&subject.site, 1).unwrap(), properties);
         let mut bootstrap = config.bootstrap();
         let mut reference_loop = None;
         if subject.system == System::Loop {

@@ -58,6 +58,7 @@ pub mod stretch;
 pub mod tools;
 pub mod topics;
 pub mod wire;
+pub mod work_queue;
 
 use std::{
     io::{Read, Write},

@@ -27,8 +27,16 @@ impl JavaProgram {
     /// # Errors
     /// [`PartsError`] if there is no `javac`, or if it does not like the source.
     pub fn compile(site: &TestSite, source: &Path) -> Result<JavaProgram, PartsError> {
+        JavaProgram::compile_for(site, source, ClassPath::Kafka3_9_2)
+    }
+
+    /// The same against another release.
+    ///
+    /// # Errors
+    /// As for [`JavaProgram::compile`].
+    pub fn compile_for(site: &TestSite, source: &Path, version: ClassPath) -> Result<JavaProgram, PartsError> {
         let parts = Parts::locate()?;
-        let class_path = parts.class_path(ClassPath::Kafka3_9_2)?;
+        let class_path = parts.class_path(version)?;
         let main_class = source.file_stem().unwrap_or(source.as_os_str()).to_string_lossy().into_owned();
         // The program may use the classes of other source files beside it.
         let source_path = source.with_file_name("");

@@ -7,10 +7,13 @@
 //! [`log_config`] has the values that a log obeys, and [`kafka_definitions`] the keys of a broker's properties file. This crate is pure.
 //! The controller, the log and the properties file share it, so that none of them depends on another.
 
+mod duration;
+pub mod group_configs;
 pub mod kafka_definitions;
 pub mod log_config;
 mod validation;
 
+pub use duration::duration_ms;
 pub use validation::{
     InvalidConfig, is_valid_broker_retention, validate, validate_broker_config, validate_cleaner_memory,
     validate_thread_count, validate_topic_config, validate_topic_configs_together,
@@ -144,6 +147,8 @@ const MAX_LONG: &str = "9223372036854775807";
 
 /// A segment size without the minimum that Kafka 4 has for `segment.bytes`, over which it takes precedence.
 pub const INTERNAL_SEGMENT_BYTES: &str = "internal.segment.bytes";
+/// Whether share groups may use the topic as their dead-letter queue.
+pub const DEAD_LETTER_ENABLE: &str = "errors.deadletterqueue.group.enable";
 const MAX_DECOMPRESSED: &str = "max.decompressed.message.bytes";
 
 /// The topic configs, by name: all of Kafka 3.9, and those of Kafka 4.4 that belong to Kedge's features.
@@ -154,6 +159,7 @@ pub const TOPIC_CONFIGS: &[ConfigKey] = &[
     key("compression.type", Text, "producer", OneOf(COMPRESSION_TYPES), &[("compression.type", Same)]),
     key("compression.zstd.level", Int, "3", Between(-131_072, 22), &[("compression.zstd.level", Same)]),
     key("delete.retention.ms", Long, "86400000", AtLeast(0), &[("log.cleaner.delete.retention.ms", Same)]),
+    key(DEAD_LETTER_ENABLE, Boolean, "false", Any, &[]).only(Availability::Kafka4),
     key("file.delete.delay.ms", Long, "60000", AtLeast(0), &[("log.segment.delete.delay.ms", Same)]),
     key("flush.messages", Long, MAX_LONG, AtLeast(1), &[("log.flush.interval.messages", Same)]),
     key("flush.ms", Long, MAX_LONG, AtLeast(0), FLUSH_MS),
@@ -224,8 +230,11 @@ pub const CLIENT_METRICS_CONFIGS: &[ConfigKey] = &[
 /// Broker configs that may be set at run time and are no topic config's synonym.
 const BROKER_CONFIGS: &[ConfigKey] = &[
     key("background.threads", Int, "10", AtLeast(1), &[]),
+    key("errors.deadletterqueue.auto.create.topics.enable", Boolean, "false", Any, &[]),
+    key("errors.deadletterqueue.topic.name.prefix", Text, "dlq.", Any, &[]),
     key("follower.replication.throttled.rate", Long, MAX_LONG, AtLeast(0), &[]),
     key("group.consumer.assignment.interval.ms", Int, "1000", AtLeast(0), &[]),
+    key("group.share.assignment.interval.ms", Int, "1000", AtLeast(0), &[]),
     key("leader.replication.throttled.rate", Long, MAX_LONG, AtLeast(0), &[]),
     key("log.cleaner.backoff.ms", Long, "15000", AtLeast(0), &[]),
     key("log.cleaner.dedupe.buffer.size", Long, "134217728", Any, &[]),
@@ -392,7 +401,7 @@ mod tests {
     #[test]
     fn the_table_is_sorted_and_every_default_is_valid() {
         assert!(TOPIC_CONFIGS.is_sorted_by_key(|key| key.name));
-        assert_eq!(TOPIC_CONFIGS.len(), 38);
+        assert_eq!(TOPIC_CONFIGS.len(), 39);
         for key in TOPIC_CONFIGS.iter().chain(BROKER_CONFIGS).chain(PER_BROKER_CONFIGS) {
             assert_eq!(validate(key.name, key, key.default), Ok(()), "{}", key.name);
         }

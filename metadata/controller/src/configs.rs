@@ -14,8 +14,7 @@ use kedge_metadata_state::{
 
 use crate::{
     ApiError, ApiResult, Context, Decision, DecisionUnit, Settings, Subject, client_metrics, cordon, elr,
-    group_configs::{self, GROUP_CONFIGS},
-    limits, tiered_storage, topic_name, zookeeper_limits,
+    group_configs, limits, tiered_storage, topic_name, zookeeper_limits,
 };
 
 pub(crate) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
@@ -389,7 +388,7 @@ fn new_value(
             config_schema::validate_broker_config(&change.name, &value, is_of_all).map_err(invalid_broker_config)?;
         }
         ConfigResourceType::ClientMetrics => client_metrics::validate(image, &change.name, &value)?,
-        ConfigResourceType::Group if GROUP_CONFIGS.contains(&change.name.as_str()) => {}
+        ConfigResourceType::Group if config_schema::group_configs::names().any(|name| name == change.name) => {}
         ConfigResourceType::Group => return Err(invalid(format!("Unknown group config name: {}", change.name))),
     }
     Ok(Some(value))

@@ -1,45 +1,30 @@
-//! Group configs (KIP-848): a group's own timeouts and intervals for the consumer protocol, validated as by Kafka 4's `GroupConfig`.
+//! Group configs (KIP-848): the settings of one consumer group or share group, validated as by Kafka 4's `GroupConfig`.
 //!
 //! They exist only while `group.version` is 1. ZooKeeper has no place for them, and Apache Kafka 3.9 does not know the resource type: it
 //! would write type 0 into its snapshots, which Kedge cannot load.
 
-use std::ops::RangeInclusive;
+use std::{collections::BTreeMap, ops::RangeInclusive};
 
+use kedge_config_schema::group_configs::{DEAD_LETTER_TOPIC, NUMBERS, OFFSET_RESET, OTHERS, OffsetReset};
 use kedge_metadata_state::{ErrorCode, Image, image::ConfigResourceType};
 
 use crate::{ApiError, ApiResult, zookeeper_limits};
 
-const SESSION_TIMEOUT: &str = "consumer.session.timeout.ms";
-const HEARTBEAT_INTERVAL: &str = "consumer.heartbeat.interval.ms";
-const ASSIGNMENT_INTERVAL: &str = "consumer.assignment.interval.ms";
-
-/// Every group config. The broker property with the prefix `group.` is its default.
-pub const GROUP_CONFIGS: [&str; 3] = [ASSIGNMENT_INTERVAL, HEARTBEAT_INTERVAL, SESSION_TIMEOUT];
-
-/// The controller's `group.consumer.*` properties.
+/// For each group config that is a number, its value in a group without its own, and the values that a group may be given.
 #[derive(Clone, Debug)]
-pub struct GroupConfigSettings {
-    /// The session timeout of a group without its own.
-    pub session_timeout_ms: i32,
-    /// The session timeouts that a group may be given.
-    pub session_timeout_range_ms: RangeInclusive<i32>,
-    /// The heartbeat interval of a group without its own.
-    pub heartbeat_interval_ms: i32,
-    /// The heartbeat intervals that a group may be given.
-    pub heartbeat_interval_range_ms: RangeInclusive<i32>,
-    /// The assignment intervals that a group may be given.
-    pub assignment_interval_range_ms: RangeInclusive<i32>,
-}
+pub struct GroupConfigSettings(pub BTreeMap<&'static str, (i32, RangeInclusive<i32>)>);
 
 impl Default for GroupConfigSettings {
     fn default() -> GroupConfigSettings {
-        GroupConfigSettings {
-            session_timeout_ms: 45_000,
-            session_timeout_range_ms: 45_000..=60_000,
-            heartbeat_interval_ms: 5_000,
-            heartbeat_interval_range_ms: 5_000..=15_000,
-            assignment_interval_range_ms: 0..=15_000,
-        }
+        let of = |name: &str| match name.split('.').nth(1) {
+            Some("assignment") => (1_000, 0..=15_000),
+            Some("heartbeat") => (5_000, 5_000..=15_000),
+            Some("session") => (45_000, 45_000..=60_000),
+            Some("delivery") => (5, 2..=10),
+            Some("partition") => (2_000, 100..=4_000),
+            _ => (30_000, 15_000..=60_000),
+        };
+        GroupConfigSettings(NUMBERS.into_iter().map(|name| (name, of(name))).collect())
     }
 }
 
@@ -68,15 +53,27 @@ pub(crate) fn configured_groups(image: &Image) -> impl Iterator<Item = &str> {
 
 /// Checks a group's configs after a change; `value` gives the override of a key, if there is one.
 pub(crate) fn validate<'a>(settings: &GroupConfigSettings, value: &dyn Fn(&str) -> Option<&'a str>) -> ApiResult<()> {
-    let number = |name, range| value(name).map(|text| parse_in_range(name, text, range)).transpose();
-    number(ASSIGNMENT_INTERVAL, &settings.assignment_interval_range_ms)?;
-    let interval_ms = number(HEARTBEAT_INTERVAL, &settings.heartbeat_interval_range_ms)?;
-    let timeout_ms = number(SESSION_TIMEOUT, &settings.session_timeout_range_ms)?;
-    let is_too_short =
-        timeout_ms.unwrap_or(settings.session_timeout_ms) <= interval_ms.unwrap_or(settings.heartbeat_interval_ms);
-    if is_too_short && (timeout_ms.is_some() || interval_ms.is_some()) {
-        let message = format!("{SESSION_TIMEOUT} must be greater than {HEARTBEAT_INTERVAL}");
-        return Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
+    let invalid = |message: String| Err(ApiError::new(ErrorCode::INVALID_CONFIG, message));
+    let mut numbers = BTreeMap::new();
+    for (name, (default, range)) in &settings.0 {
+        numbers.insert(*name, value(name).map_or(Ok(*default), |text| parse_in_range(name, text, range))?);
+    }
+    for kind in ["consumer", "share"] {
+        let [timeout, interval] = ["session.timeout.ms", "heartbeat.interval.ms"].map(|name| format!("{kind}.{name}"));
+        if numbers.get(&*timeout) <= numbers.get(&*interval) && value(&timeout).or(value(&interval)).is_some() {
+            return invalid(format!("{timeout} must be greater than {interval}"));
+        }
+    }
+    for (key, text) in OTHERS.iter().filter_map(|key| Some((key, value(key.name)?.trim()))) {
+        kedge_config_schema::validate(key.name, key, text).or_else(|error| invalid(error.to_string()))?;
+        if key.name == OFFSET_RESET && OffsetReset::parse(text).is_none() {
+            return invalid(format!(
+                "{OFFSET_RESET} must be earliest, latest or by_duration:PnDTnHnMnS, which is not negative"
+            ));
+        }
+        if key.name == DEAD_LETTER_TOPIC && text.starts_with("__") {
+            return invalid(format!("{DEAD_LETTER_TOPIC}: DLQ topic name must not start with '__'"));
+        }
     }
     Ok(())
 }

@@ -37,7 +37,7 @@ use kedge_metadata_state::{
     undo,
 };
 use kedge_metadata_store::OffsetAndEpoch;
-use kedge_protocol::internal_topics::is_internal;
+use kedge_protocol::internal_topics::{SHARE_STATE_TOPIC, is_internal};
 
 pub use self::partitions::Findings;
 use super::{
@@ -147,8 +147,13 @@ pub fn rebuild(choice: &Choice<'_>, request: &Request, random: Uuid) -> Result<R
     let kept =
         topics_without_retention.iter().flat_map(|topic| KEEP_ALL_RECORDS.map(|entry| topic_config(topic, entry)));
     let internal = findings.created_topics.iter().filter(|topic| is_internal(topic));
-    let compacted = internal.map(|topic| topic_config(topic, ("cleanup.policy", "compact")));
-    let image = image.with_records(kept.chain(compacted)).map_err(|error| Refusal::Invalid(error.to_string()))?;
+    let of_internal = internal.flat_map(|topic| {
+        // The records of the share coordinator build on earlier ones with the same key.
+        let entries: &[_] =
+            if topic == SHARE_STATE_TOPIC { &KEEP_ALL_RECORDS } else { &[("cleanup.policy", "compact")] };
+        entries.iter().map(|entry| topic_config(topic, *entry))
+    });
+    let image = image.with_records(kept.chain(of_internal)).map_err(|error| Refusal::Invalid(error.to_string()))?;
     Ok(Rebuilt { image, start, findings, source_of_secrets, topics_without_retention })
 }
 

@@ -14,6 +14,9 @@ pub const TRANSACTION_VERSION_FEATURE: &str = "transaction.version";
 /// At level 1 the controller records eligible leader replicas (KIP-966).
 pub const ELR_VERSION_FEATURE: &str = "eligible.leader.replicas.version";
 
+/// At level 1 brokers serve share groups (KIP-932), and at level 2 these can have dead-letter queues (KIP-1191).
+pub const SHARE_VERSION_FEATURE: &str = "share.version";
+
 /// At level 1 the voters can change (KIP-853). The level is in a control record, and never in a FeatureLevelRecord.
 pub const KRAFT_VERSION_FEATURE: &str = "kraft.version";
 
@@ -27,6 +30,7 @@ pub fn supported_features() -> BTreeMap<String, (i16, i16)> {
         (GROUP_VERSION_FEATURE, (0, 1)),
         (TRANSACTION_VERSION_FEATURE, (0, 2)),
         (ELR_VERSION_FEATURE, (0, 1)),
+        (SHARE_VERSION_FEATURE, (0, 2)),
         (KRAFT_VERSION_FEATURE, (0, DYNAMIC_KRAFT_VERSION)),
     ];
     features.into_iter().map(|(name, levels)| (name.to_owned(), levels)).collect()
@@ -85,8 +89,13 @@ impl MetadataVersion {
 
     /// The levels that Kafka gives the other features of a new cluster at this level, as far as they are above 0.
     pub fn default_features(self) -> BTreeMap<String, i16> {
-        let defaults =
-            [(22, GROUP_VERSION_FEATURE, 1), (24, TRANSACTION_VERSION_FEATURE, 2), (26, ELR_VERSION_FEATURE, 1)];
+        let defaults = [
+            (22, GROUP_VERSION_FEATURE, 1),
+            (24, TRANSACTION_VERSION_FEATURE, 2),
+            (26, ELR_VERSION_FEATURE, 1),
+            (28, SHARE_VERSION_FEATURE, 1),
+            (31, SHARE_VERSION_FEATURE, 2),
+        ];
         let reached = defaults.into_iter().filter(|(since, ..)| self.0 >= *since);
         reached.map(|(_, name, level)| (name.to_owned(), level)).collect()
     }

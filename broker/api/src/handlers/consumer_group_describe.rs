@@ -59,7 +59,8 @@ pub(crate) async fn handle(
         let refused = |error: ErrorCode| {
             // The admin client of Kafka 4 shows this text if the group is no classic one either.
             let is_explained = error == ErrorCode::GROUP_ID_NOT_FOUND && context.api_version > 0;
-            let error_message = is_explained.then(|| format!("Group {group_id:.255} not found."));
+            let error_message =
+                is_explained.then(|| super::describe_groups::why_not_found(&broker, group_id, "consumer"));
             DescribedGroup { error_code: error.0, error_message, ..Default::default() }
         };
         DescribedGroup { group_id: group_id.clone(), ..describe(group_id).unwrap_or_else(refused) }

@@ -12,7 +12,7 @@ use kedge_config_schema::{self as config_schema, CLIENT_METRICS_CONFIGS, ConfigK
 use kedge_controller::{
     ApiError, Settings, client_metrics,
     configs::{self, ConfigSource},
-    group_configs::{self, GROUP_CONFIGS},
+    group_configs,
 };
 use kedge_metadata_state::{
     Image,
@@ -204,7 +204,10 @@ fn describe(
                 return Err((ErrorCode::GROUP_AUTHORIZATION_FAILED, "not authorized".to_owned()));
             }
             group_configs::check_resource(image, name).map_err(refusal)?;
-            let keys = GROUP_CONFIGS.into_iter().filter(|key| is_asked(key));
+            let stored = image.configs.get(ConfigResourceType::Group, name);
+            let has_effect = |key: &str| key.starts_with("consumer.") || image.features.has_share_groups();
+            let is_shown = |key: &str| has_effect(key) || stored.is_some_and(|stored| stored.contains_key(key));
+            let keys = config_schema::group_configs::names().filter(|key| is_asked(key) && is_shown(key));
             let known = keys.map(|key| group_config(node, image, name, key));
             Ok(known.chain(unknown_configs(image, ConfigResourceType::Group, name, is_asked)).collect())
         }
@@ -247,15 +250,16 @@ fn unknown_configs(
 }
 
 fn group_config(node: &KafkaConfig, image: &Image, group_id: &str, key: &str) -> Described {
-    let mut synonyms = broker_synonyms(node, image, &format!("group.{key}"));
+    let own = config_schema::group_configs::other(key);
+    let mut synonyms = if own.is_none() { broker_synonyms(node, image, &format!("group.{key}")) } else { Vec::new() };
     if let Some(value) = image.configs.get(ConfigResourceType::Group, group_id).and_then(|configs| configs.get(key)) {
         synonyms.insert(0, synonym(key, value, ConfigSource::DynamicGroup));
     }
     Described {
         name: key.to_owned(),
-        value: synonyms.first().and_then(|nearest| nearest.value.clone()),
+        value: synonyms.first().and_then(|nearest| nearest.value.clone()).or(own.map(|key| key.default.to_owned())),
         synonyms,
-        type_code: type_code(ConfigType::Int),
+        type_code: type_code(own.map_or(ConfigType::Int, |key| key.config_type)),
         is_sensitive: false,
         read_only: false,
     }
@@ -366,7 +370,7 @@ pub fn is_secret(resource_type: ConfigResourceType, name: &str) -> bool {
         ConfigResourceType::Broker if name == CORDONED_LOG_DIRS => false,
         ConfigResourceType::Broker => dynamic_kind(name).is_none_or(|kind| kind == Kind::Password as i8),
         ConfigResourceType::Topic => TOPIC_CONFIGS.iter().all(|key| key.name != name),
-        ConfigResourceType::Group => !GROUP_CONFIGS.contains(&name),
+        ConfigResourceType::Group => config_schema::group_configs::names().all(|known| known != name),
         ConfigResourceType::ClientMetrics => false,
     }
 }

@@ -48,7 +48,7 @@ pub(crate) async fn handle(
         let mut group = to_described(group_id, described);
         if is_missing && context.api_version >= FIRST_NOT_FOUND_VERSION {
             group.error_code = ErrorCode::GROUP_ID_NOT_FOUND.0;
-            group.error_message = Some(format!("Group {:.255} not found.", group.group_id));
+            group.error_message = Some(why_not_found(&broker, &group.group_id, "classic"));
         }
         if request.include_authorized_operations && group.error_code == ErrorCode::NONE.0 {
             group.authorized_operations = authorized_operations(&context, &broker.image.load().image, &group.group_id);
@@ -56,6 +56,14 @@ pub(crate) async fn handle(
         group
     });
     DescribeGroupsResponse { groups: groups.collect(), ..Default::default() }.into()
+}
+
+/// The message of GROUP_ID_NOT_FOUND for a request about groups of one type.
+pub(super) fn why_not_found(broker: &Broker, group_id: &str, group_type: &str) -> String {
+    match broker.groups.read_group(group_id, |group| group.is_some()) {
+        Ok(true) => format!("Group {group_id:.255} is not a {group_type} group."),
+        _ => format!("Group {group_id:.255} not found."),
+    }
 }
 
 fn to_described(group_id: String, described: Result<Option<GroupDescription>, ErrorCode>) -> DescribedGroup {

@@ -1,7 +1,7 @@
 //! FindCoordinator (key 10), versions 0–6.
 //!
 //! - v1: key type. v4: a list of keys. v5 and v6 only add what transactions and share groups need.
-//! - `__consumer_offsets` and `__transaction_state` are created on demand, each by its keys. Until the partition has a leader, the answer
+//! - The internal topics are created on demand, each by its keys. Until the partition has a leader, the answer
 //!   is COORDINATOR_NOT_AVAILABLE.
 //! - A coordinator is named while it is still loading. librdkafka retries COORDINATOR_LOAD_IN_PROGRESS from the coordinator, but a
 //!   transactional producer hangs after three failed lookups.
@@ -9,8 +9,8 @@
 use std::sync::Arc;
 
 use kedge_coordinator::{
-    groups::partition_of,
-    internal_topics::{GROUP_METADATA_TOPIC, TRANSACTION_STATE_TOPIC},
+    internal_topics::{GROUP_METADATA_TOPIC, SHARE_STATE_TOPIC, TRANSACTION_STATE_TOPIC, partition_of},
+    share_state::ShareKey,
 };
 use kedge_net::{
     context::{Operation, RequestContext, Resource},
@@ -43,6 +43,7 @@ pub(crate) async fn handle(
             KEY_TYPE_SHARE if !context.authorize(Operation::ClusterAction, Resource::Cluster) => {
                 Err(ErrorCode::CLUSTER_AUTHORIZATION_FAILED)
             }
+            KEY_TYPE_SHARE if context.api_version >= 6 => find_share(&broker, &context, &key),
             _ => Err(ErrorCode::INVALID_REQUEST),
         };
         coordinators.push(match found {
@@ -91,6 +92,11 @@ fn find_transaction(
         return Err(ErrorCode::TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
     }
     leader_for(broker, context, TRANSACTION_STATE_TOPIC, transactional_id)
+}
+
+fn find_share(broker: &Arc<Broker>, context: &RequestContext, key: &str) -> Result<CoordinatorAddress, ErrorCode> {
+    let key = ShareKey::parse(key).filter(|_| broker.image.load().image.features.has_share_groups());
+    leader_for(broker, context, SHARE_STATE_TOPIC, &key.ok_or(ErrorCode::INVALID_REQUEST)?.to_string())
 }
 
 /// The leader of the internal topic's partition that holds a key.

@@ -38,6 +38,7 @@ mod offsets_in_zookeeper;
 mod produce;
 mod requested_topic;
 mod security;
+mod share;
 mod sync_group;
 #[cfg(test)]
 mod tests;
@@ -190,5 +191,6 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     let image = broker.image.clone();
     let is_let_in = move || image.load().image.features.has_group_version();
     table.list_only_while(is_let_in, [ApiKey::CONSUMER_GROUP_HEARTBEAT, ApiKey::CONSUMER_GROUP_DESCRIBE]);
+    share::serve(&mut table, broker);
     table
 }

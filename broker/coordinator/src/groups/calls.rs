@@ -159,8 +159,10 @@ pub enum Reply {
     Join(JoinReply),
     /// To SyncGroup.
     Sync(SyncReply),
-    /// To ConsumerGroupHeartbeat.
+    /// To ConsumerGroupHeartbeat and ShareGroupHeartbeat.
     Beat(Result<BeatReply, Refusal>),
+    /// To a change of a share group's states.
+    Share(Result<(), Refusal>),
     /// To OffsetCommit: a code for each offset, in the request's order.
     Commit(Vec<ErrorCode>),
     /// To a marker.
@@ -176,7 +178,7 @@ pub enum Reply {
 pub struct GroupListing {
     /// Its id.
     pub group_id: String,
-    /// `classic` or `consumer`.
+    /// `classic`, `consumer` or `share`.
     pub group_type: &'static str,
     /// Empty if none.
     pub protocol_type: String,

@@ -3,7 +3,6 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    convert::Infallible,
     sync::Arc,
 };
 
@@ -16,9 +15,11 @@ pub use super::calls::{
     SyncReply, SyncRequest,
 };
 use super::{
-    consumer::{Beat, ConsumerGroup, ConsumerSettings, events::unwritten},
+    consumer::{Beat, ConsumerGroup, ConsumerSettings},
     group::{CommittedOffset, Group, GroupState, TopicPartition},
+    journal::{Sequel, unwritten},
     records::{LoadedGroups, Loader},
+    share::{SHARE_TYPE, StateWork},
 };
 use crate::{
     internal_topics::GROUP_METADATA_TOPIC,
@@ -82,14 +83,14 @@ pub enum Then {
         /// What it is told, unless a rebalance has begun.
         reply: Box<JoinReply>,
     },
-    /// The log has caught up with an event of a group of the consumer protocol, or with a part of it.
-    Consumer {
+    /// The log has caught up with an event of a group that has a journal, or with a part of it.
+    Journal {
         /// The group.
         group_id: String,
         /// The write's tombstones. If it fails, they cannot be derived from the group's state again.
         tombstones: Vec<KeyedRecord>,
-        /// Who waits, and what for.
-        answer: Option<Box<(WaiterId, Reply)>>,
+        /// What waits for the write.
+        sequel: Option<Box<Sequel>>,
     },
     /// A transaction is over.
     Mark(Marker, WaiterId),
@@ -136,7 +137,7 @@ pub enum Then {
 }
 
 /// What the machine wants done.
-pub type Effect = machine::Effect<Reply, Then, Infallible>;
+pub type Effect = machine::Effect<Reply, Then, StateWork>;
 
 /// The groups of one partition.
 #[derive(Debug)]
@@ -270,6 +271,27 @@ impl Core {
         }
     }
 
+    fn journal_written(
+        &mut self,
+        now_ms: i64,
+        group_id: &str,
+        tombstones: Vec<KeyedRecord>,
+        sequel: Sequel,
+        result: Result<i64, ErrorCode>,
+    ) {
+        let journal = self.groups.get_mut(group_id).and_then(Group::journal);
+        let is_whole = journal.is_none_or(|journal| journal.written(tombstones, result.is_ok()));
+        let Err(error) = result.and(if is_whole { Ok(()) } else { Err(ErrorCode::NOT_ENOUGH_REPLICAS) }) else {
+            return sequel.happen(&mut self.effects);
+        };
+        if let Some((waiter, reply)) = sequel.answer {
+            self.answer(waiter, unwritten(reply, error));
+        }
+        if let Some(work) = sequel.work {
+            self.turn(group_id, now_ms, |group, turn| group.share.as_mut().map(|group| group.abandon(work, turn)));
+        }
+    }
+
     /// JoinGroup. The answer comes as an effect, perhaps later.
     pub fn join(&mut self, now_ms: i64, request: JoinRequest, waiter: WaiterId) {
         let allowed = self.settings.min_session_timeout_ms..=self.settings.max_session_timeout_ms;
@@ -372,16 +394,20 @@ impl Core {
     pub fn list(&self) -> Vec<GroupListing> {
         let listed = |group: &Group| GroupListing {
             group_id: group.group_id.clone(),
-            group_type: if group.consumer.is_some() { "consumer" } else { "classic" },
+            group_type: match (&group.consumer, &group.share) {
+                (Some(_), _) => "consumer",
+                (_, Some(_)) => SHARE_TYPE,
+                _ => "classic",
+            },
             protocol_type: group.protocol_type.clone().unwrap_or_default(),
             state: group.state,
         };
         self.groups.values().map(listed).collect()
     }
 
-    /// One group; none if it does not exist.
+    /// One group; none if it does not exist or is a share group.
     pub fn describe(&self, group_id: &str) -> Option<GroupDescription> {
-        let group = self.groups.get(group_id)?;
+        let group = self.groups.get(group_id).filter(|group| group.share.is_none())?;
         let protocol_name = match group.state {
             GroupState::Stable => group.protocol_name.clone().unwrap_or_default(),
             _ => String::new(),
@@ -441,7 +467,7 @@ impl Machine for Core {
     type Loaded = LoadedGroups;
     type Reply = Reply;
     type Then = Then;
-    type Errand = Infallible;
+    type Errand = StateWork;
 
     fn start(settings: &Settings, loaded: Loader, now_ms: i64, _: i64) -> Core {
         Core::with_groups(settings.clone(), loaded.finish(), now_ms)
@@ -489,13 +515,8 @@ impl Machine for Core {
     fn written(&mut self, now_ms: i64, then: Then, result: Result<i64, ErrorCode>) {
         match then {
             Then::Nothing => {}
-            Then::Consumer { group_id, tombstones, answer } => {
-                let group = self.groups.get_mut(&group_id).and_then(|group| group.consumer.as_mut());
-                let is_whole = group.is_none_or(|group| group.written(tombstones, result.is_ok()));
-                let result = result.and(if is_whole { Ok(()) } else { Err(ErrorCode::NOT_ENOUGH_REPLICAS) });
-                if let Some((waiter, reply)) = answer.map(|answer| *answer) {
-                    self.answer(waiter, if let Err(error) = result { unwritten(reply, error) } else { reply });
-                }
+            Then::Journal { group_id, tombstones, sequel } => {
+                self.journal_written(now_ms, &group_id, tombstones, sequel.map(|it| *it).unwrap_or_default(), result);
             }
             Then::Assign { group_id, generation_id, assignments } => {
                 self.turn(&group_id, now_ms, |group, turn| group.assigned(generation_id, assignments, result, turn));

@@ -7,6 +7,7 @@ use super::{
     core::{Reply, Then, Turn},
     group::{CONSUMER_PROTOCOL_TYPE, CommittedOffset, Group, GroupState, JoinRound},
     records,
+    share::ShareGroup,
 };
 use crate::machine::WaiterId;
 
@@ -15,6 +16,9 @@ impl Group {
     pub(super) fn tick(&mut self, turn: &mut Turn<'_>) {
         if self.consumer.is_some() {
             return self.consumer_event(turn, ConsumerGroup::tick);
+        }
+        if self.share.is_some() {
+            return self.share_event(turn, ShareGroup::tick);
         }
         let now_ms = turn.now_ms;
         let pending_count = self.pending_members.len();
@@ -65,6 +69,10 @@ impl Group {
             self.state = group.state();
             return group.loaded(turn);
         }
+        if let Some(group) = &mut self.share {
+            self.state = group.state();
+            return group.loaded(turn);
+        }
         for member in self.members.values_mut() {
             member.renew_session(turn.now_ms);
         }
@@ -79,6 +87,10 @@ impl Group {
     /// DeleteGroups; whether the group can be forgotten at once because the log holds nothing of it.
     pub(super) fn delete(&mut self, waiter: WaiterId, turn: &mut Turn<'_>) -> bool {
         let refusal = match self.state {
+            // A member has come and gone since the states were deleted.
+            GroupState::Empty if self.share.as_ref().is_some_and(|group| !group.has_no_states()) => {
+                Some(ErrorCode::NON_EMPTY_GROUP)
+            }
             GroupState::Empty => None,
             GroupState::Dead => Some(ErrorCode::GROUP_ID_NOT_FOUND),
             _ => Some(ErrorCode::NON_EMPTY_GROUP),
@@ -132,9 +144,12 @@ impl Group {
         }
     }
 
-    /// Writes the tombstone of a group without members and offsets; whether it can be forgotten.
+    /// Writes the tombstone of a group without members and offsets; whether it can be forgotten. As in Kafka, a share group stays.
     pub(super) fn end_if_it_holds_nothing(&self, turn: &mut Turn<'_>) -> bool {
-        let holds_nothing = self.state == GroupState::Empty && !self.has_offsets() && self.pending_members.is_empty();
+        let holds_nothing = self.state == GroupState::Empty
+            && self.share.is_none()
+            && !self.has_offsets()
+            && self.pending_members.is_empty();
         if let Some(tombstones) = holds_nothing.then(|| self.tombstones()).filter(|records| !records.is_empty()) {
             turn.write(tombstones, Then::Nothing);
         }

@@ -9,7 +9,7 @@ use kedge_protocol::{
     consumer_protocol::{ConsumerProtocolSubscription, decode_prefixed},
 };
 
-use super::{calls::JoinRequest, consumer::ConsumerGroup, records};
+use super::{calls::JoinRequest, consumer::ConsumerGroup, journal::Journal, records, share::ShareGroup};
 use crate::machine::{KeyedRecord, WaiterId};
 
 /// Protocol type of Kafka's own consumers; Connect and others have theirs.
@@ -165,7 +165,7 @@ pub(super) struct PendingCommits {
     pub(super) void_count: u32,
 }
 
-/// A group's offsets and its members: classic ones, unless it has a [`ConsumerGroup`].
+/// A group's offsets and its members: classic ones, unless it has a [`ConsumerGroup`] or a [`ShareGroup`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
     /// Its id.
@@ -186,6 +186,8 @@ pub struct Group {
     pub members: BTreeMap<String, Member>,
     /// Of the consumer protocol: the members, in place of all that is about classic ones here.
     pub consumer: Option<Box<ConsumerGroup>>,
+    /// Of a share group, which has no offsets here: everything.
+    pub share: Option<Box<ShareGroup>>,
     /// Committed offsets.
     pub offsets: BTreeMap<TopicPartition, CommittedOffset>,
     /// Topics all members together subscribe; none if not known.
@@ -216,6 +218,7 @@ impl Group {
             leader: None,
             members: BTreeMap::new(),
             consumer: None,
+            share: None,
             offsets: BTreeMap::new(),
             subscribed_topics: None,
             pending_members: BTreeMap::new(),
@@ -241,10 +244,17 @@ impl Group {
 
     /// The tombstones for all its records except the offsets.
     pub(super) fn tombstones(&self) -> Vec<KeyedRecord> {
-        match &self.consumer {
-            Some(group) => group.tombstones(),
-            None => Vec::from_iter((self.generation_id > 0).then(|| records::group_tombstone(&self.group_id))),
+        match (&self.consumer, &self.share) {
+            (Some(group), _) => group.tombstones(),
+            (_, Some(group)) => group.tombstones(),
+            _ => Vec::from_iter((self.generation_id > 0).then(|| records::group_tombstone(&self.group_id))),
         }
+    }
+
+    /// Its writes in flight, unless it is a classic group.
+    pub(super) fn journal(&mut self) -> Option<&mut Journal> {
+        let of_share = self.share.as_mut().map(|group| &mut group.journal);
+        self.consumer.as_mut().map(|group| &mut group.journal).or(of_share)
     }
 
     /// The topics of all members; none if not known.
@@ -257,6 +267,7 @@ impl Group {
         self.state == GroupState::Empty
             && self.generation_id == 0
             && self.consumer.is_none()
+            && self.share.is_none()
             && self.pending_members.is_empty()
             && !self.has_offsets()
     }
@@ -280,6 +291,9 @@ impl Group {
     /// The earliest moment at which something is due.
     pub(super) fn next_deadline_ms(&self) -> Option<i64> {
         if let Some(group) = &self.consumer {
+            return group.next_deadline_ms();
+        }
+        if let Some(group) = &self.share {
             return group.next_deadline_ms();
         }
         let join = self.join_round.map(|round| match round {

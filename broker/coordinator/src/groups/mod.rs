@@ -1,5 +1,5 @@
 //! Consumer groups: the classic protocol, the [`consumer`] protocol and committed offsets, kept in `__consumer_offsets`
-//! in Kafka's records.
+//! in Kafka's records. The members of [`share`] groups are kept there too.
 //!
 //! [`core`] and the modules that it uses are a state machine without I/O. A shard runs one for each partition of
 //! `__consumer_offsets` that this broker leads, and [`GroupCoordinator`] finds the shard of a group. The argument here
@@ -50,13 +50,16 @@ mod doubts;
 mod expiry;
 pub mod group;
 mod join;
+mod journal;
 mod offsets;
 mod patterns;
 pub mod records;
+pub mod share;
+mod share_requests;
 mod static_members;
 mod sync;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 pub mod topic_ids;
 
 use std::{collections::BTreeSet, ops::RangeInclusive, sync::Arc, time::Duration};
@@ -68,7 +71,6 @@ use kedge_metadata_state::{
 use kedge_metrics::Sensor;
 use kedge_net::clock::SharedClock;
 use kedge_protocol::ErrorCode;
-use kedge_replica::ReplicaManager;
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, Semaphore},
@@ -82,12 +84,13 @@ use self::{
         SyncReply, SyncRequest,
     },
     group::{Group, TopicPartition},
+    share::{ShareSettings, StateWork, StateWorker},
 };
 use crate::{
-    internal_topics::GROUP_METADATA_TOPIC,
+    internal_topics::{GROUP_METADATA_TOPIC, partition_of},
     log::InternalLog,
     machine::Marker,
-    shard::{Shard, ShardContext, answer},
+    shard::{Event, Shard, ShardContext, answer},
     shards::Shards,
 };
 
@@ -98,8 +101,9 @@ pub struct GroupCoordinator {
     /// `offsets.topic.num.partitions`, until the topic exists.
     default_partitions_count: i32,
     broker_id: BrokerId,
-    /// `group.consumer.assignment.interval.ms` of the properties file, and the bounds of a dynamic value.
-    assignment_interval_ms: (i32, RangeInclusive<i32>),
+    /// For consumer groups and share groups: the key of the assignment interval, its value in the properties file, and the bounds of a
+    /// dynamic value.
+    assignment_intervals_ms: [(&'static str, i32, RangeInclusive<i32>); 2],
     /// One permit, held while a regular expression is compiled or matched.
     pattern_work: Semaphore,
     /// Wakes [`GroupCoordinator::resolve_doubts`].
@@ -121,12 +125,12 @@ fn deleted_topic_names(touched: &Touched) -> impl Iterator<Item = &String> {
 
 impl GroupCoordinator {
     /// A coordinator that leads nothing yet.
-    pub fn new(config: Arc<KafkaConfig>, replicas: Arc<ReplicaManager>, clock: SharedClock) -> Arc<GroupCoordinator> {
-        GroupCoordinator::with_log(&config, replicas, clock)
-    }
-
-    /// The same over another log.
-    pub fn with_log(config: &KafkaConfig, log: Arc<dyn InternalLog>, clock: SharedClock) -> Arc<GroupCoordinator> {
+    pub fn new(
+        config: &KafkaConfig,
+        log: Arc<dyn InternalLog>,
+        states: Arc<dyn StateWorker>,
+        clock: SharedClock,
+    ) -> Arc<GroupCoordinator> {
         let positive = |value: i64| Duration::from_millis(value.max(1) as u64);
         let context = ShardContext {
             log,
@@ -148,12 +152,24 @@ impl GroupCoordinator {
                     max_size: usize::try_from(config.group_consumer_max_size).unwrap_or(0),
                     may_upgrade: config.group_consumer_migration_policy.upgrades,
                     may_downgrade: config.group_consumer_migration_policy.downgrades,
+                    share: ShareSettings {
+                        session_timeout_ms: config.group_share_session_timeout_ms,
+                        heartbeat_interval_ms: config.group_share_heartbeat_interval_ms,
+                        assignment_interval_ms: config.group_share_assignment_interval_ms,
+                        max_size: usize::try_from(config.group_share_max_size).unwrap_or(0),
+                    },
                 },
             }),
             append_timeout: positive(i64::from(config.offsets_commit_timeout_ms)),
             expiry_interval: positive(config.offsets_retention_check_interval_ms),
             load_bytes: usize::try_from(config.offsets_load_buffer_size).unwrap_or(1),
-            run_errand: Box::new(|never, _| match never {}),
+            run_errand: Box::new(move |work: StateWork, _| {
+                let states = states.clone();
+                Box::pin(async move {
+                    let result = states.carry_out(&work).await;
+                    Box::new(move |core: &mut Core, now_ms| core.end_state_work(now_ms, work, result)) as Event<Core>
+                })
+            }),
             anchor: (clock.now_ms(), Instant::now()),
             clock,
         };
@@ -161,10 +177,18 @@ impl GroupCoordinator {
             shards: Shards::new(context),
             default_partitions_count: config.offsets_topic_num_partitions,
             broker_id: config.node_id,
-            assignment_interval_ms: (
-                config.group_consumer_assignment_interval_ms,
-                config.group_consumer_min_assignment_interval_ms..=config.group_consumer_max_assignment_interval_ms,
-            ),
+            assignment_intervals_ms: [
+                (
+                    "group.consumer.assignment.interval.ms",
+                    config.group_consumer_assignment_interval_ms,
+                    config.group_consumer_min_assignment_interval_ms..=config.group_consumer_max_assignment_interval_ms,
+                ),
+                (
+                    "group.share.assignment.interval.ms",
+                    config.group_share_assignment_interval_ms,
+                    config.group_share_min_assignment_interval_ms..=config.group_share_max_assignment_interval_ms,
+                ),
+            ],
             pattern_work: Semaphore::new(1),
             may_have_doubts: Arc::default(),
         })
@@ -200,6 +224,7 @@ impl GroupCoordinator {
         let topic = image.topics.get(GROUP_METADATA_TOPIC);
         self.shards.topic_is(topic.map(|topic| (topic.topic_id, topic.partitions.len() as i32)));
         self.delete_offsets_of(deleted_topic_names(touched).filter(|name| image.topics.get(name).is_none()));
+        self.shards.tell_deleted_topics(image, touched, Core::forget_states);
         self.look_for_doubts_after(image, touched);
     }
 
@@ -230,13 +255,17 @@ impl GroupCoordinator {
 
     /// The settings of a group without configs of its own.
     fn consumer_defaults(&self, image: &Image) -> ConsumerSettings {
-        let (in_file, bounds) = &self.assignment_interval_ms;
-        let dynamic = kedge_replica::broker_config(image, self.broker_id, "group.consumer.assignment.interval.ms");
-        let dynamic = dynamic.and_then(|value| value.trim().parse::<i32>().ok());
+        let [of_consumers, of_shares] = self.assignment_intervals_ms.each_ref().map(|(key, in_file, bounds)| {
+            let dynamic =
+                kedge_replica::broker_config(image, self.broker_id, key).and_then(|it| it.trim().parse().ok());
+            dynamic.unwrap_or(*in_file).max(*bounds.start()).min(*bounds.end())
+        });
+        let before = self.shards.settings().consumer;
         ConsumerSettings {
-            assignment_interval_ms: dynamic.unwrap_or(*in_file).max(*bounds.start()).min(*bounds.end()),
+            assignment_interval_ms: of_consumers,
             follows_kafka_4: image.features.follows_kafka_4(),
-            ..self.shards.settings().consumer
+            share: ShareSettings { assignment_interval_ms: of_shares, ..before.share },
+            ..before
         }
     }
 
@@ -416,11 +445,4 @@ impl Drop for GroupCoordinator {
     fn drop(&mut self) {
         self.shutdown();
     }
-}
-
-/// Kafka's `Utils.abs(groupId.hashCode) % partitions`; the hash runs over UTF-16 code units and abs(−2³¹) is 0.
-pub fn partition_of(group_id: &str, partitions_count: i32) -> i32 {
-    let hash = group_id.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
-    let positive = if hash == i32::MIN { 0 } else { hash.abs() };
-    positive % partitions_count.max(1)
 }

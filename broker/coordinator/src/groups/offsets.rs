@@ -86,6 +86,9 @@ impl Group {
         if self.state == GroupState::Dead {
             return Err(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         }
+        if self.share.is_some() {
+            return Err(ErrorCode::GROUP_ID_NOT_FOUND);
+        }
         if self.group_id.len() * request.offsets.len() > REPEATED_ID_BYTES_MAX {
             return Err(ErrorCode::INVALID_COMMIT_OFFSET_SIZE);
         }
@@ -171,6 +174,7 @@ impl Group {
     pub(super) fn delete_offsets(&mut self, partitions: Vec<TopicPartition>, waiter: WaiterId, turn: &mut Turn<'_>) {
         let is_consumer = self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE);
         let refusal = match self.state {
+            _ if self.share.is_some() => Some(ErrorCode::GROUP_ID_NOT_FOUND),
             GroupState::Dead => Some(ErrorCode::GROUP_ID_NOT_FOUND),
             GroupState::Empty => None,
             _ if is_consumer => None,

@@ -3,7 +3,7 @@
 //! Written as Kafka 3.9 does: offset keys version 1, values version 3, or 1 if the commit carries an expiry; group keys
 //! version 2, values version 3. For an older peer version, values as that release writes them: at one of a later version it drops
 //! all groups of the partition, and serves on. Read: every version Kafka ever wrote. Those of the consumer protocol are in
-//! `consumer/records.rs`. Keys of other kinds (share groups) are skipped and left alone.
+//! `consumer/records.rs`, and those of share groups in `share/records.rs`. Keys of other kinds (streams groups) are skipped and left alone.
 //!
 //! An offset's topic ID is written as a record header. Kafka 4.1 and later have it in version 4 of the value, which is only read here:
 //! Kafka 3.3 and older would drop the groups, and that version has no expiry.
@@ -22,6 +22,7 @@ use kedge_protocol::{
 use super::{
     consumer::{self, ConsumerGroup},
     group::{CommittedOffset, Group, GroupState, Member, TopicPartition},
+    share::{self, ShareGroup},
 };
 use crate::machine::{self, KeyedRecord, Loaded, parse_versioned, versioned};
 
@@ -106,6 +107,7 @@ enum Entry {
     Offset(String, TopicPartition, Option<CommittedOffset>),
     Group(String, Option<Box<Group>>),
     Consumer { group_id: String, entry: consumer::records::Entry, is_tombstone: bool },
+    Share { group_id: String, entry: share::records::Entry, is_tombstone: bool },
 }
 
 /// Builds groups from the log: the latest value of a key counts.
@@ -185,6 +187,17 @@ impl LoadedGroups {
                     None => {}
                 }
             }
+            Entry::Share { group_id, entry, is_tombstone } => {
+                let group = self.group(group_id);
+                if group.share.is_none() && !is_tombstone {
+                    group.become_share(ShareGroup::new(&group.group_id));
+                }
+                match &mut group.share {
+                    Some(_) if entry == share::records::Entry::Epoch(None) => *group = group.take_offsets(),
+                    Some(share) => share.replay(entry),
+                    None => {}
+                }
+            }
         }
     }
 }
@@ -212,6 +225,7 @@ fn parse(key: &[u8], record: &RecordView<'_>) -> Result<Option<Entry>, DecodeErr
     let key_version = key.i16();
     key.check()?;
     let value = record.value.map(Bytes::copy_from_slice);
+    let is_tombstone = value.is_none();
     match key_version {
         0 | 1 => {
             let key = OffsetCommitKey::decode(key_version, &mut key)?;
@@ -223,8 +237,11 @@ fn parse(key: &[u8], record: &RecordView<'_>) -> Result<Option<Entry>, DecodeErr
             let group = value.map(|value| parse_group(&key.group, value)).transpose()?;
             Ok(Some(Entry::Group(key.group, group.map(Box::new))))
         }
+        10..=15 => {
+            let (group_id, entry) = share::records::parse(key_version, &mut key, value)?;
+            Ok(Some(Entry::Share { group_id, entry, is_tombstone }))
+        }
         _ => {
-            let is_tombstone = value.is_none();
             let parsed = consumer::records::parse(key_version, &mut key, value)?;
             Ok(parsed.map(|(group_id, entry)| Entry::Consumer { group_id, entry, is_tombstone }))
         }

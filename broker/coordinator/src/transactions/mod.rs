@@ -91,8 +91,8 @@ use self::{
     markers::Markers,
 };
 use crate::{
-    groups::{GroupCoordinator, partition_of},
-    internal_topics::TRANSACTION_STATE_TOPIC,
+    groups::GroupCoordinator,
+    internal_topics::{TRANSACTION_STATE_TOPIC, partition_of},
     machine::{Producer, TransactionVersion},
     shard::{Event, Shard, ShardContext, answer},
     shards::Shards,

@@ -17,8 +17,7 @@ use tokio::time::sleep;
 
 use super::{Call, Partitions, Reply, TransactionCoordinator, markers::leader_of};
 use crate::{
-    groups::partition_of,
-    internal_topics::TRANSACTION_STATE_TOPIC,
+    internal_topics::{TRANSACTION_STATE_TOPIC, partition_of},
     machine::{Producer, TransactionVersion},
 };
 

@@ -371,6 +371,21 @@ families! {
             "kafka.log:type=LogCleanerManager,name=uncleanable-partitions-count,logDirectory=*";
     }
 
+    "Brokers: share groups" {
+        SHARE_ACKNOWLEDGEMENTS = Meter("records") "kafka_server_sharegroupmetrics_recordacknowledgements_total" ["ackType"]
+            "Records that members have acknowledged: Accept, Release, Reject or Renew.",
+            "kafka.server:type=ShareGroupMetrics,name=RecordAcknowledgementsPerSec,ackType=*";
+        SHARE_EXPIRED_LOCKS = Counter "kedge_share_expired_locks_total" []
+            "Records that were not acknowledged before their lock expired.", "";
+        SHARE_DEAD_LETTERS = Counter "kedge_share_dead_letters_total" [] "Records written to dead-letter queues.", "";
+        SHARE_DROPPED_DEAD_LETTERS = Counter "kedge_share_dropped_dead_letters_total" []
+            "Records that were archived although their dead-letter queue did not get them.", "";
+        SHARE_SESSIONS = Gauge "kafka_server_sharesessioncache_sharesessionscount" []
+            "Open share sessions.", "kafka.server:type=ShareSessionCache,name=ShareSessionsCount";
+        SHARE_SESSION_PARTITIONS = Gauge "kafka_server_sharesessioncache_sharepartitionscount" []
+            "Partitions in all share sessions.", "kafka.server:type=ShareSessionCache,name=SharePartitionsCount";
+    }
+
     "Brokers: consumer groups and transactions" {
         GROUPS = Gauge "kafka_coordinator_group_groupmetadatamanager_numgroups" []
             "Groups that this broker coordinates.", "kafka.coordinator.group:type=GroupMetadataManager,name=NumGroups";

@@ -151,6 +151,7 @@ impl Sources {
         if let Some((broker, _)) = &self.broker {
             metrics::collect_quotas(&common.quotas, page);
             metrics::collect_replica_instruments(&broker.replicas, &self.fetch_session_evictions, page);
+            metrics::collect_shares(&broker.share_partitions, page);
             metrics::collect_load_times(broker.groups.load_times(), broker.transactions.load_times(), page);
         }
         let controllers = self.controllers();

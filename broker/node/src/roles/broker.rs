@@ -2,7 +2,11 @@
 
 use std::{future::ready, sync::Arc, time::Duration};
 
-use kedge_api::{handlers, services::Broker, settings};
+use kedge_api::{
+    handlers,
+    services::{Broker, BrokerParts},
+    settings,
+};
 use kedge_balance::report::{BalanceRequest, BalanceResponse};
 use kedge_cluster::{
     controller_link::kraft::KRaftLink,
@@ -18,7 +22,6 @@ use kedge_cluster::{
     },
 };
 use kedge_config::{KafkaConfig, ListenerConfig};
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::LogManager;
 use kedge_metadata_state::{
     Authority, BrokerEpoch, Dialect, Image, MetadataVersion, TimestampMs,
@@ -187,25 +190,9 @@ pub(crate) fn services(
     common.security.broker_users.follow(move || Some(known.load().image));
     let replicas =
         ReplicaManager::new(config.clone(), logs, image.clone(), link.clone(), connector.clone(), clock.clone());
-    let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
-    let transactions =
-        TransactionCoordinator::new(config, image.clone(), replicas.clone(), groups.clone(), connector, clock.clone());
-    Arc::new(Broker {
-        broker_id: config.node_id,
-        cluster_id: cluster_id.to_owned(),
-        config: config.clone(),
-        image,
-        link,
-        groups,
-        transactions,
-        replicas,
-        quotas: common.quotas.clone(),
-        producer_ids: ProducerIds::default(),
-        all_topics: Default::default(),
-        new_id: common.environment.new_id,
-        auto_creation: Default::default(),
-        clock,
-    })
+    let (config, cluster_id, quotas, new_id) =
+        (config.clone(), cluster_id.to_owned(), common.quotas.clone(), common.environment.new_id);
+    Broker::new(BrokerParts { config, cluster_id, image, link, replicas, quotas, connector, new_id, clock })
 }
 
 /// Publishes the metadata from `source` for the life of the node. Sets `is_loaded` when the broker has applied its first metadata.
@@ -224,6 +211,7 @@ pub(crate) fn follow(
         replicas: services.replicas.clone(),
         groups: services.groups.clone(),
         transactions: services.transactions.clone(),
+        share_states: services.share_states.clone(),
         authorizer: common.broker_authorizer.0.clone(),
         quotas: services.quotas.clone(),
         is_loaded,

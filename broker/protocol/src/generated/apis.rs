@@ -155,12 +155,36 @@ impl ApiKey {
     pub const LIST_CLIENT_METRICS_RESOURCES: ApiKey = ApiKey(74);
     /// DescribeTopicPartitions.
     pub const DESCRIBE_TOPIC_PARTITIONS: ApiKey = ApiKey(75);
+    /// ShareGroupHeartbeat.
+    pub const SHARE_GROUP_HEARTBEAT: ApiKey = ApiKey(76);
+    /// ShareGroupDescribe.
+    pub const SHARE_GROUP_DESCRIBE: ApiKey = ApiKey(77);
+    /// ShareFetch.
+    pub const SHARE_FETCH: ApiKey = ApiKey(78);
+    /// ShareAcknowledge.
+    pub const SHARE_ACKNOWLEDGE: ApiKey = ApiKey(79);
     /// AddRaftVoter.
     pub const ADD_RAFT_VOTER: ApiKey = ApiKey(80);
     /// RemoveRaftVoter.
     pub const REMOVE_RAFT_VOTER: ApiKey = ApiKey(81);
     /// UpdateRaftVoter.
     pub const UPDATE_RAFT_VOTER: ApiKey = ApiKey(82);
+    /// InitializeShareGroupState.
+    pub const INITIALIZE_SHARE_GROUP_STATE: ApiKey = ApiKey(83);
+    /// ReadShareGroupState.
+    pub const READ_SHARE_GROUP_STATE: ApiKey = ApiKey(84);
+    /// WriteShareGroupState.
+    pub const WRITE_SHARE_GROUP_STATE: ApiKey = ApiKey(85);
+    /// DeleteShareGroupState.
+    pub const DELETE_SHARE_GROUP_STATE: ApiKey = ApiKey(86);
+    /// ReadShareGroupStateSummary.
+    pub const READ_SHARE_GROUP_STATE_SUMMARY: ApiKey = ApiKey(87);
+    /// DescribeShareGroupOffsets.
+    pub const DESCRIBE_SHARE_GROUP_OFFSETS: ApiKey = ApiKey(90);
+    /// AlterShareGroupOffsets.
+    pub const ALTER_SHARE_GROUP_OFFSETS: ApiKey = ApiKey(91);
+    /// DeleteShareGroupOffsets.
+    pub const DELETE_SHARE_GROUP_OFFSETS: ApiKey = ApiKey(92);
     /// UnregisterController.
     pub const UNREGISTER_CONTROLLER: ApiKey = ApiKey(94);
 }
@@ -928,6 +952,46 @@ pub const API_INFO: &[ApiInfo] = &[
         controller: false,
     },
     ApiInfo {
+        key: ApiKey::SHARE_GROUP_HEARTBEAT,
+        name: "ShareGroupHeartbeat",
+        min_version: 1,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::SHARE_GROUP_DESCRIBE,
+        name: "ShareGroupDescribe",
+        min_version: 1,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::SHARE_FETCH,
+        name: "ShareFetch",
+        min_version: 1,
+        max_version: 2,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::SHARE_ACKNOWLEDGE,
+        name: "ShareAcknowledge",
+        min_version: 1,
+        max_version: 2,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
         key: ApiKey::ADD_RAFT_VOTER,
         name: "AddRaftVoter",
         min_version: 0,
@@ -956,6 +1020,86 @@ pub const API_INFO: &[ApiInfo] = &[
         zk_broker: false,
         broker: false,
         controller: true,
+    },
+    ApiInfo {
+        key: ApiKey::INITIALIZE_SHARE_GROUP_STATE,
+        name: "InitializeShareGroupState",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::READ_SHARE_GROUP_STATE,
+        name: "ReadShareGroupState",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::WRITE_SHARE_GROUP_STATE,
+        name: "WriteShareGroupState",
+        min_version: 0,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::DELETE_SHARE_GROUP_STATE,
+        name: "DeleteShareGroupState",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::READ_SHARE_GROUP_STATE_SUMMARY,
+        name: "ReadShareGroupStateSummary",
+        min_version: 0,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::DESCRIBE_SHARE_GROUP_OFFSETS,
+        name: "DescribeShareGroupOffsets",
+        min_version: 0,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::ALTER_SHARE_GROUP_OFFSETS,
+        name: "AlterShareGroupOffsets",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::DELETE_SHARE_GROUP_OFFSETS,
+        name: "DeleteShareGroupOffsets",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
     },
     ApiInfo {
         key: ApiKey::UNREGISTER_CONTROLLER,
@@ -1047,8 +1191,20 @@ pub(crate) const API_SCHEMAS: &[&str] = &[
     include_str!("../../schemas/api_73_assign_replicas_to_dirs.schema"),
     include_str!("../../schemas/api_74_list_client_metrics_resources.schema"),
     include_str!("../../schemas/api_75_describe_topic_partitions.schema"),
+    include_str!("../../schemas/api_76_share_group_heartbeat.schema"),
+    include_str!("../../schemas/api_77_share_group_describe.schema"),
+    include_str!("../../schemas/api_78_share_fetch.schema"),
+    include_str!("../../schemas/api_79_share_acknowledge.schema"),
     include_str!("../../schemas/api_80_add_raft_voter.schema"),
     include_str!("../../schemas/api_81_remove_raft_voter.schema"),
     include_str!("../../schemas/api_82_update_raft_voter.schema"),
+    include_str!("../../schemas/api_83_initialize_share_group_state.schema"),
+    include_str!("../../schemas/api_84_read_share_group_state.schema"),
+    include_str!("../../schemas/api_85_write_share_group_state.schema"),
+    include_str!("../../schemas/api_86_delete_share_group_state.schema"),
+    include_str!("../../schemas/api_87_read_share_group_state_summary.schema"),
+    include_str!("../../schemas/api_90_describe_share_group_offsets.schema"),
+    include_str!("../../schemas/api_91_alter_share_group_offsets.schema"),
+    include_str!("../../schemas/api_92_delete_share_group_offsets.schema"),
     include_str!("../../schemas/api_94_unregister_controller.schema"),
 ];

@@ -16,4 +16,5 @@ pub mod metadata_records;
 pub mod principal;
 pub mod private_apis;
 pub mod private_messages;
+pub mod share_records;
 pub mod transaction_records;

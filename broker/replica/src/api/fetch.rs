@@ -13,7 +13,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use kedge_log::{EndedTransaction, RawFile, SliceFile};
+use kedge_log::{EndedTransaction, FetchSlice, RawFile, SliceFile};
 use kedge_metadata_state::{Image, TopicIdPartition};
 use kedge_net::{
     blocking::{may_block, may_hang},
@@ -355,6 +355,18 @@ impl FileSource for LogFileSource {
     }
 }
 
+/// A slice as the records of a response. Its file range is added to `files`.
+pub(crate) fn records_of(slice: &FetchSlice, files: &mut Vec<FileRange>) -> Result<Records, ErrorCode> {
+    let Some(file) = slice.file.as_ref().filter(|file| file.has_descriptor()) else {
+        // Files of a fault test have no descriptor.
+        return slice.read_bytes().map(Records::Bytes).map_err(|error| error.error_code());
+    };
+    let size_bytes = u32::try_from(slice.size_bytes).expect("a response is below fetch.max.bytes and a batch");
+    let file: Arc<dyn FileSource> = Arc::new(LogFileSource(file.clone()));
+    files.push(FileRange { file, position: slice.position, size_bytes });
+    Ok(Records::External { slot: files.len() as u32 - 1, size_bytes })
+}
+
 fn aborted_transaction(ended: &EndedTransaction) -> AbortedTransaction {
     AbortedTransaction { producer_id: ended.producer_id, first_offset: ended.first_offset }
 }
@@ -440,19 +452,9 @@ impl<'a> ResponseBuilder<'a> {
             }
             return data;
         }
-        match slice.file.as_ref().filter(|file| file.has_descriptor()) {
-            Some(file) => {
-                let size_bytes =
-                    u32::try_from(slice.size_bytes).expect("a response is below fetch.max.bytes and a batch");
-                data.records = Some(Records::External { slot: self.files.len() as u32, size_bytes });
-                let file: Arc<dyn FileSource> = Arc::new(LogFileSource(file.clone()));
-                self.files.push(FileRange { file, position: slice.position, size_bytes });
-            }
-            // Files of a fault test have no descriptor.
-            None => match slice.read_bytes() {
-                Ok(bytes) => data.records = Some(Records::Bytes(bytes)),
-                Err(error) => data.error_code = error.error_code().0,
-            },
+        match records_of(slice, &mut self.files) {
+            Ok(records) => data.records = Some(records),
+            Err(code) => data.error_code = code.0,
         }
         data
     }

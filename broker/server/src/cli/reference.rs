@@ -178,7 +178,8 @@ fn every_wrapper_script_is_listed_with_its_command() {
         let path = entry.unwrap().path();
         let script = fs::read_to_string(&path).unwrap();
         let Some((_, call)) = script.split_once(")/kedge\" ") else { continue };
-        let row = format!("| `{}` | `kedge {}` |", path.file_name().unwrap().display(), shell_words(call)[0]);
+        let (command, _) = call.split_once(" \"$@\"").unwrap();
+        let row = format!("| `{}` | `kedge {command}` |", path.file_name().unwrap().display());
         assert!(page.contains(&row), "docs/cli.md lacks the row {row}");
         checked += 1;
     }

@@ -343,13 +343,14 @@ mod tests {
         let config = node(Path::new("/unused"), 1);
         let level =
             |flags: &[&str]| levels::choose(&config, None, &Vec::from_iter(flags.iter().map(ToString::to_string)));
-        let (bootstrap, kraft_version) = level(&["kraft.version=0", "group.version=0", "share.version=0"]).unwrap();
+        let (bootstrap, kraft_version) =
+            level(&["kraft.version=0", "group.version=0", "share.version=0", "streams.version=0"]).unwrap();
         let features = format!("{:?}", bootstrap.features);
         assert_eq!(
             (&*features, kraft_version),
             (r#"{"eligible.leader.replicas.version": 1, "transaction.version": 2}"#, Some(0))
         );
-        for feature in ["kraft.version=2", "share.version=1", "metadata.version=21", "nonsense"] {
+        for feature in ["kraft.version=2", "streams.version=1", "metadata.version=21", "nonsense"] {
             let text = level(&[feature]).expect_err(feature).to_string();
             assert!(text.starts_with(&format!("--feature {feature}: ")), "{text}");
         }

@@ -3,7 +3,7 @@
 //! A coordinator answers OffsetFetch from memory, as in Apache Kafka. One that was replaced behind a network partition cannot know that.
 //! A coordinator that was only paused must not return an old offset, and the runs without partitions check that.
 
-use kedge_coordinator::groups::partition_of;
+use kedge_coordinator::internal_topics::partition_of;
 
 use super::World;
 use crate::{ledger::OldOffset, oracle::Checked, plan::CONTROLLERS};

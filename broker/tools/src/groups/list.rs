@@ -80,8 +80,8 @@ fn values(text: &str, what: &str, known: &[&'static str]) -> Result<Vec<&'static
     })
 }
 
-/// Every group, in the order of names.
-pub(crate) async fn listed(client: &mut AdminClient) -> Result<Vec<Listed>, ToolError> {
+/// Every group with one of these protocol types, in the order of names.
+pub(crate) async fn listed(client: &mut AdminClient, protocol_types: &[&str]) -> Result<Vec<Listed>, ToolError> {
     client.metadata(Some(&[])).await?;
     let brokers: Vec<i32> = client.brokers().keys().copied().collect();
     let mut groups = BTreeMap::new();
@@ -91,9 +91,8 @@ pub(crate) async fn listed(client: &mut AdminClient) -> Result<Vec<Listed>, Tool
         let answer =
             client.call(Target::Broker(broker), ANY_VERSION, |_| ListGroupsRequest::default(), is_stale).await?;
         check(answer.error_code, None)?;
-        // The same that Apache calls a consumer group: no protocol type means offsets alone.
         let groups_of =
-            answer.groups.into_iter().filter(|group| matches!(group.protocol_type.as_str(), "consumer" | ""));
+            answer.groups.into_iter().filter(|group| protocol_types.contains(&group.protocol_type.as_str()));
         groups.extend(groups_of.map(|group| (group.group_id, (group.group_type, group.group_state))));
     }
     let known = |names: &[&'static str], value: &str| {
@@ -101,7 +100,7 @@ pub(crate) async fn listed(client: &mut AdminClient) -> Result<Vec<Listed>, Tool
     };
     let listed = |(name, (group_type, state)): (String, (String, String))| Listed {
         name,
-        group_type: known(&TYPES, &group_type),
+        group_type: if group_type == "share" { "Share" } else { known(&TYPES, &group_type) },
         state: known(&STATES, &state),
     };
     Ok(groups.into_iter().map(listed).collect())

@@ -14,7 +14,7 @@ use kedge_protocol::{
 use super::{
     super::{ToolError, read_text},
     EARLIEST, GroupsArgs, LATEST, Offsets, TopicPartition, committed, described, is_coordinator_elsewhere, log_offsets,
-    named_topic, partitions_of,
+    named_topic, partitions_of, share,
 };
 use crate::check;
 
@@ -56,7 +56,10 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
     let mut planned: Vec<(String, Offsets)> = Vec::new();
     let mut of_topics = None;
     for group in args.groups(client).await? {
-        let state = described(client, &group).await?.group_state;
+        let state = match args.share {
+            true => share::described(client, &group).await?.map_or("Dead".to_owned(), |it| it.group_state),
+            false => described(client, &group).await?.group_state,
+        };
         if !matches!(state.as_str(), "Empty" | "Dead") {
             text.push_str(&format!(
                 "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}.\n"
@@ -65,6 +68,8 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
         }
         let mut named = match &by_file {
             Some(by_file) => by_file.get(&group).cloned().unwrap_or_default(),
+            None if args.share && state == "Dead" => Offsets::new(),
+            None if args.share => share::start_offsets(client, &group).await?,
             None => committed(client, &group).await?,
         };
         if by_file.is_some() && named.is_empty() {
@@ -82,7 +87,9 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
             text.push_str(&fall_back(&mut named, &ends));
         }
         let offsets = plan(goal, &partitions, &named, &starts, &ends)?;
-        if args.execute {
+        if args.execute && args.share {
+            share::alter(client, &group, &offsets).await?;
+        } else if args.execute {
             commit(client, &group, &offsets).await?;
         }
         planned.push((group, offsets));

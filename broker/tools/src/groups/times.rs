@@ -9,14 +9,9 @@ use super::super::ToolError;
 
 const MINUTE_MS: i64 = 60_000;
 const HOUR_MS: i64 = 60 * MINUTE_MS;
-const DAY_MS: i64 = 24 * HOUR_MS;
 
 static DATE_TIME: LazyLock<Regex> = LazyLock::new(|| {
     let pattern = r"^([0-9]{4})-([0-9]{1,2})-([0-9]{1,2})T([0-9]{1,2}):([0-9]{1,2}):([0-9]{1,2})\.([0-9]{1,3})(?:Z|([+-])([0-9]{2})(?::?([0-9]{2}))?)?$";
-    Regex::new(pattern).expect("the pattern is valid")
-});
-static DURATION: LazyLock<Regex> = LazyLock::new(|| {
-    let pattern = r"(?i)^([+-]?)P(?:([+-]?[0-9]+)D)?(?:T(?:([+-]?[0-9]+)H)?(?:([+-]?[0-9]+)M)?(?:([+-]?[0-9]+)(?:[.,]([0-9]{0,9}))?S)?)?$";
     Regex::new(pattern).expect("the pattern is valid")
 });
 
@@ -41,24 +36,7 @@ pub(super) fn date_time_ms(text: &str) -> Result<i64, ToolError> {
 
 /// `PnDTnHnMnS`, in ms.
 pub(super) fn duration_ms(text: &str) -> Result<i64, ToolError> {
-    let read = || {
-        let found =
-            DURATION.captures(text).ok()?.filter(|_| text.ends_with(|last: char| last.is_ascii_alphabetic()))?;
-        let units = [(2, DAY_MS), (3, HOUR_MS), (4, MINUTE_MS), (5, 1000)];
-        if units.iter().all(|(group, _)| found.get(*group).is_none()) || text.ends_with(['T', 't']) {
-            return None;
-        }
-        let mut total_ms: i64 = 0;
-        for (group, unit_ms) in units {
-            total_ms = total_ms.checked_add(number(&found, group)?.checked_mul(unit_ms)?)?;
-        }
-        let fraction = found.get(6).map_or(String::new(), |digits| digits.as_str().to_owned()) + "000";
-        let fraction_ms: i64 = fraction[..3].parse().ok()?;
-        let is_negative = found.get(5).is_some_and(|seconds| seconds.as_str().starts_with('-'));
-        total_ms = total_ms.checked_add(if is_negative { -fraction_ms } else { fraction_ms })?;
-        if &found[1] == "-" { total_ms.checked_neg() } else { Some(total_ms) }
-    };
-    read()
+    kedge_config_schema::duration_ms(text)
         .ok_or_else(|| ToolError(format!("Text cannot be parsed to a Duration: \"{text}\": the format is PnDTnHnMnS")))
 }
 
@@ -80,24 +58,6 @@ mod tests {
             ("2024-13-01T00:00:00.000", None),
         ] {
             assert_eq!(date_time_ms(text).ok(), expected, "{text}");
-        }
-        for (text, expected) in [
-            ("P1D", Some(DAY_MS)),
-            ("P1DT2H3M4.5S", Some(DAY_MS + 2 * HOUR_MS + 3 * MINUTE_MS + 4_500)),
-            ("pt0.25s", Some(250)),
-            ("-PT1H", Some(-HOUR_MS)),
-            ("PT-1M", Some(-MINUTE_MS)),
-            ("P", None),
-            ("P1DT", None),
-            ("1D", None),
-            ("P1H", None),
-            ("PT99999999999999999999S", None),
-            ("PT9223372036854775.807S", Some(i64::MAX)),
-            ("PT9223372036854775.808S", None),
-            ("-PT-9223372036854775.808S", None),
-            ("PT1.٣٣S", None),
-        ] {
-            assert_eq!(duration_ms(text).ok(), expected, "{text}");
         }
     }
 }

@@ -16,6 +16,8 @@ import org.apache.kafka.storage.internals.log.LogConfig;
 
 /** A broker's {@code ReplicaManager} and {@code LogManager}, with their partitions and logs. */
 final class LogParts {
+    private static final int CREATION_PAUSES_MAX = 25;
+
     private final Node node;
     private final MetadataParts metadata;
 
@@ -64,11 +66,21 @@ final class LogParts {
         };
     }
 
-    private Optional<Object> findLog(TopicPartition id) throws IOException {
-        boolean exists = node.isAlive()
-                ? node.metrics.find("kafka_log_log_logendoffset", id).isPresent()
-                : directory(id).isPresent();
-        return Optional.ofNullable(exists ? standInLog(id) : null);
+    private Optional<Object> findLog(TopicPartition id) throws IOException, InterruptedException {
+        // Like Apache Kafka, a broker serves new metadata before it has created the logs. A test can ask in between.
+        for (int pauses = 0; pauses < CREATION_PAUSES_MAX && !hasLog(id) && isReplica(id); pauses++) {
+            Thread.sleep(20);
+        }
+        return Optional.ofNullable(hasLog(id) ? standInLog(id) : null);
+    }
+
+    private boolean hasLog(TopicPartition id) throws IOException {
+        return node.isAlive() ? node.metrics.find("kafka_log_log_logendoffset", id).isPresent() : directory(id).isPresent();
+    }
+
+    private boolean isReplica(TopicPartition id) throws IOException {
+        int brokerId = node.config.brokerId();
+        return node.isAlive() && metadata.partition(id).filter(it -> it.replicaNodes().contains(brokerId)).isPresent();
     }
 
     private Object standInLog(TopicPartition id) {

@@ -293,6 +293,8 @@ fn no_message_is_left_out_by_accident() {
     for ours in MESSAGES {
         let known = THEIRS.iter().any(|theirs| theirs.name == ours.name);
         let excused = UNKNOWN_TO_THEM.iter().any(|(word, _)| *word == ours.name || *word == ours.group);
+        // The crate is older than the stable APIs of share groups.
+        let excused = excused || ours.name.contains("Share");
         assert!(known != excused, "{}", ours.name);
     }
 }

@@ -26,6 +26,7 @@ mod recovery;
 mod replicated;
 mod restart;
 mod scrape;
+mod share;
 mod status;
 mod streams;
 mod tls;
@@ -59,6 +60,7 @@ const OTHER: &[Case] = &[
     transactions::CPU,
     coordinator::CASE,
     streams::CASE,
+    share::CASE,
     topics::CASE,
     topics_by_mode::ZOOKEEPER,
     topics_by_mode::KRAFT,

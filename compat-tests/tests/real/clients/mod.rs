@@ -18,4 +18,5 @@ mod matrix;
 mod old_clients;
 mod pipelining;
 mod reassign;
+mod share_groups;
 mod stock_tools;

@@ -166,7 +166,7 @@ fn apache_kafka_continues_a_dynamic_quorum_and_removed_voters_do_not_block_its_u
 
     let mut kedge = Kedge::spawn_formatted(&site, quorum.configs[&3003].clone());
     assert!(!kedge.process.wait_for_exit(SOON).unwrap().success());
-    assert_eq!(kedge.process.log_lines(&["share.version", "Nothing was changed"]).unwrap().len(), 1);
+    assert_eq!(kedge.process.log_lines(&["streams.version", "Nothing was changed"]).unwrap().len(), 1);
 }
 
 #[test]

@@ -278,6 +278,10 @@ fn group_configs_are_validated_against_the_controllers_bounds() {
         set(HEARTBEAT, "4999"),
         set(HEARTBEAT, "15001"),
         set("consumer.assignment.interval.ms", "15001"),
+        set("share.delivery.count.limit", "11"),
+        set("share.auto.offset.reset", "by_duration:-PT1H"),
+        set("share.isolation.level", "serializable"),
+        set("errors.deadletterqueue.topic.name", "__consumer_offsets"),
         set("retention.ms", "1"),
         change(ConfigOperation::Append, SESSION, "50000"),
     ] {
@@ -286,7 +290,7 @@ fn group_configs_are_validated_against_the_controllers_bounds() {
     assert_eq!(alter_group(&mut cluster, "", set(SESSION, "50000")), Err(ErrorCode::INVALID_REQUEST));
 
     // The session timeout must exceed the interval, whether it is the group's own or the default.
-    cluster.settings.group_configs.heartbeat_interval_range_ms = 1..=50_000;
+    cluster.settings.group_configs.0.insert("consumer.heartbeat.interval.ms", (5_000, 1..=50_000));
     assert_eq!(alter_group(&mut cluster, "g", set(HEARTBEAT, "45000")), Err(ErrorCode::INVALID_CONFIG));
     assert_eq!(alter_group(&mut cluster, "g", set(SESSION, "60000")), Ok(()));
     assert_eq!(alter_group(&mut cluster, "g", set(HEARTBEAT, "45000")), Ok(()));

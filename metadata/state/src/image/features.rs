@@ -4,7 +4,7 @@ use imbl::OrdMap;
 
 use crate::{
     MetadataLogId, MetadataVersion,
-    metadata_version::{ELR_VERSION_FEATURE, GROUP_VERSION_FEATURE},
+    metadata_version::{ELR_VERSION_FEATURE, GROUP_VERSION_FEATURE, SHARE_VERSION_FEATURE},
 };
 
 /// The state of the cluster's migration, as Kafka stores it (ZkMigrationStateRecord). The numbers of MIGRATION and PRE_MIGRATION look
@@ -78,6 +78,16 @@ impl FeaturesImage {
         let version = self.metadata_version.filter(|_| self.follows_kafka_4());
         let version = version.map(|version| format!("metadata.version={}", version.feature_level()));
         version.into_iter().chain(self.finalized_levels.iter().map(|(name, level)| format!("{name}={level}"))).collect()
+    }
+
+    /// Whether share groups are enabled.
+    pub fn has_share_groups(&self) -> bool {
+        self.level(SHARE_VERSION_FEATURE) >= 1
+    }
+
+    /// Whether a share group can have a dead-letter queue.
+    pub fn has_dead_letter_queues(&self) -> bool {
+        self.level(SHARE_VERSION_FEATURE) >= 2
     }
 
     /// Whether `group.version` is finalized, which enables the consumer protocol.

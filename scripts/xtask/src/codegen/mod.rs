@@ -92,6 +92,7 @@ fn group_of(path: &Path) -> Result<&'static str, String> {
         "metadata_records" => "metadata_records",
         "control_records" => "control_records",
         "group_records" => "group_records",
+        "share_records" => "share_records",
         "transaction_records" => "transaction_records",
         "consumer_protocol" => "consumer_protocol",
         "headers" => "headers",

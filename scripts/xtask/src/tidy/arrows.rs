@@ -36,6 +36,8 @@ const HEALTH: &str = "kedge-health";
 const COLLECTOR: &str = "kedge-collector";
 const REPLICA: &str = "kedge-replica";
 const COORDINATOR: &str = "kedge-coordinator";
+const SHARE: &str = "kedge-share";
+const SHARE_PARTITION: &str = "kedge-share-partition";
 const SHELL: &str = "kedge-controller-shell";
 const CLIENT: &str = "kedge-client";
 const ADMIN: &str = "kedge-admin";
@@ -71,12 +73,29 @@ const ARROWS: &[(&str, &[&str])] = &[
     (SECURITY, &[]),
     (NET, &[METRICS, CLOCK, STATE, PROTOCOL, SECURITY]),
     (REPLICA, &[CONFIG_SCHEMA, METRICS, CONFIG, CONTROLLER, LOG, STATE, STORE, NET, PROTOCOL]),
-    (COORDINATOR, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA]),
+    (COORDINATOR, &[METRICS, CONFIG, NET, PROTOCOL, LOG, STATE, STORE, REPLICA, SHARE_PARTITION]),
+    (SHARE_PARTITION, &[PROTOCOL]),
+    (SHARE, &[CONFIG, CONFIG_SCHEMA, COORDINATOR, METRICS, NET, PROTOCOL, REPLICA, SHARE_PARTITION, STATE]),
     (SHELL, &[METRICS, BALANCE, CONTROLLER, STATE, STORE, NET, PROTOCOL, SECURITY, CLOCK]),
     (CLIENT, &[CONFIG, SECURITY, NET, PROTOCOL]),
     (
         TOOLS,
-        &[CLIENT, CONFIG, SECURITY, NET, PROTOCOL, LOG, STATE, INSPECT, ZOOKEEPER, SCHEMA, COLLECTOR, HEALTH, REPORT],
+        &[
+            CLIENT,
+            CONFIG,
+            CONFIG_SCHEMA,
+            SECURITY,
+            NET,
+            PROTOCOL,
+            LOG,
+            STATE,
+            INSPECT,
+            ZOOKEEPER,
+            SCHEMA,
+            COLLECTOR,
+            HEALTH,
+            REPORT,
+        ],
     ),
     (
         ADMIN,
@@ -176,6 +195,8 @@ const ARROWS: &[(&str, &[&str])] = &[
             SECURITY,
             CLUSTER,
             SCHEMA,
+            SHARE,
+            SHARE_PARTITION,
         ],
     ),
     (RECOVERY, &[STATE, STORE, PROTOCOL, RAFT]),
@@ -209,6 +230,7 @@ const ARROWS: &[(&str, &[&str])] = &[
             REPLICA,
             REPORT,
             SECURITY,
+            SHARE,
             TOOLS,
             ZOOKEEPER,
         ],
@@ -276,7 +298,8 @@ const ARROWS: &[(&str, &[&str])] = &[
 ];
 
 /// Crates without async runtime, clock, random source, file or socket.
-pub(crate) const PURE_CRATES: &[&str] = &[PROTOCOL, STATE, CONFIG_SCHEMA, AUTHORIZER, CONTROLLER, BALANCE];
+pub(crate) const PURE_CRATES: &[&str] =
+    &[PROTOCOL, STATE, CONFIG_SCHEMA, AUTHORIZER, CONTROLLER, BALANCE, SHARE_PARTITION];
 
 /// What a pure crate may depend on besides ours: nothing here reaches outside the process.
 const PURE_BLOCKS: &[&str] = &[

@@ -55,8 +55,10 @@ async fn a_group_config_is_set_and_described_with_its_source() {
     let described = node.ask(4, &describe).await.unwrap();
     let configs =
         described.results[0].configs.iter().map(|it| (it.name.as_str(), it.value.as_deref(), it.config_source));
+    let configs = Vec::from_iter(configs);
+    assert!(configs.contains(&("share.auto.offset.reset", Some("latest"), 5)) && configs.len() == 14, "{configs:?}");
     assert_eq!(
-        configs.collect::<Vec<_>>(),
+        configs[..3],
         [
             ("consumer.assignment.interval.ms", Some("1000"), 5),
             ("consumer.heartbeat.interval.ms", Some("5000"), 5),

@@ -91,7 +91,8 @@ fn group() -> String {
 /// Requests of each API, about `orders`, the group `g`, the transactional id `t`, or everything.
 fn samples() -> BTreeMap<ApiKey, Vec<Sample>> {
     let mut samples: BTreeMap<ApiKey, Vec<Sample>> = BTreeMap::new();
-    for (key, sample) in [records(), groups(), transactions(), administration(), between_nodes()].into_iter().flatten()
+    for (key, sample) in
+        [records(), groups(), share_groups(), transactions(), administration(), between_nodes()].into_iter().flatten()
     {
         samples.entry(key).or_default().push(sample);
     }
@@ -209,6 +210,63 @@ fn groups() -> Vec<(ApiKey, Sample)> {
         }),
         one(InitProducerIdRequest { transactional_id: None, ..Default::default() }),
         one(InitProducerIdRequest { transactional_id: Some("t".to_owned()), ..Default::default() }),
+    ]
+}
+
+fn share_groups() -> Vec<(ApiKey, Sample)> {
+    let member_id = || Some("m".to_owned());
+    // A request to the share coordinator, about one partition.
+    macro_rules! of_state {
+        ($request:ident) => {{
+            let mut request = $request { group_id: group(), topics: vec![Default::default()] };
+            request.topics[0].partitions.push(Default::default());
+            one(request)
+        }};
+    }
+    let fetched = share_fetch_request::FetchTopic { topic_id: ORDERS, partitions: vec![Default::default()] };
+    let acknowledged =
+        share_acknowledge_request::AcknowledgeTopic { topic_id: ORDERS, partitions: vec![Default::default()] };
+    let described = describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestGroup {
+        group_id: group(),
+        topics: Some(vec![describe_share_group_offsets_request::DescribeShareGroupOffsetsRequestTopic {
+            topic_name: orders(),
+            partitions: Vec::new(),
+        }]),
+    };
+    let altered = alter_share_group_offsets_request::AlterShareGroupOffsetsRequestTopic {
+        topic_name: orders(),
+        partitions: vec![Default::default()],
+    };
+    let deleted = delete_share_group_offsets_request::DeleteShareGroupOffsetsRequestTopic { topic_name: orders() };
+    vec![
+        one(ShareGroupHeartbeatRequest {
+            group_id: group(),
+            member_id: "m".to_owned(),
+            subscribed_topic_names: Some(vec![orders()]),
+            ..Default::default()
+        }),
+        one(ShareGroupDescribeRequest { group_ids: vec![group()], include_authorized_operations: false }),
+        one(ShareFetchRequest {
+            group_id: Some(group()),
+            member_id: member_id(),
+            topics: vec![fetched],
+            ..Default::default()
+        }),
+        one(ShareAcknowledgeRequest {
+            group_id: Some(group()),
+            member_id: member_id(),
+            share_session_epoch: -1,
+            topics: vec![acknowledged],
+            ..Default::default()
+        }),
+        one(DescribeShareGroupOffsetsRequest { groups: vec![described] }),
+        one(AlterShareGroupOffsetsRequest { group_id: group(), topics: vec![altered] }),
+        one(DeleteShareGroupOffsetsRequest { group_id: group(), topics: vec![deleted] }),
+        of_state!(InitializeShareGroupStateRequest),
+        of_state!(ReadShareGroupStateRequest),
+        of_state!(WriteShareGroupStateRequest),
+        of_state!(DeleteShareGroupStateRequest),
+        of_state!(ReadShareGroupStateSummaryRequest),
     ]
 }
 
@@ -478,8 +536,12 @@ async fn every_permission_of_the_table_is_asked_for_and_in_its_order() {
     for (key, permission) in [
         (ApiKey::LIST_GROUPS, "(Describe, Group)"),
         (ApiKey::CONSUMER_GROUP_DESCRIBE, "(Describe, Topic)"),
+        (ApiKey::SHARE_GROUP_DESCRIBE, "(Describe, Topic)"),
         (ApiKey::LIST_TRANSACTIONS, "(Describe, TransactionalId)"),
         (ApiKey::DESCRIBE_TRANSACTIONS, "(Describe, Topic)"),
+        // The topic has been deleted by then. A test below covers these.
+        (ApiKey::SHARE_FETCH, "(Read, Topic)"),
+        (ApiKey::SHARE_ACKNOWLEDGE, "(Read, Topic)"),
     ] {
         asked.entry(key).or_default().insert(permission.to_owned());
     }
@@ -488,6 +550,20 @@ async fn every_permission_of_the_table_is_asked_for_and_in_its_order() {
         (*key, row.map(|permission| format!("{permission:?}")).collect())
     });
     assert_eq!(asked, rows.collect::<BTreeMap<_, _>>());
+}
+
+#[tokio::test]
+async fn a_member_of_a_share_group_needs_to_read_the_topic() {
+    let (node, authorizer) = (TestNode::kraft().await, Judge::new(|resource| matches!(resource, Resource::Group(_))));
+    // The session lasts as long as the context's connection.
+    let connection = RequestContext { authorizer, ..RequestContext::for_test(ApiKey::SHARE_FETCH, 2) };
+    for api_key in [ApiKey::SHARE_FETCH, ApiKey::SHARE_ACKNOWLEDGE] {
+        let (context, sample) = (RequestContext { api_key, ..connection.clone() }, &samples()[&api_key][0]);
+        let handled = node.apis.handle(context.clone(), Decoder::new((sample.encode)(2))).await;
+        let Handled::Reply(reply) = handled else { panic!("{handled:?}") };
+        let errors = (sample.errors)(2, response_body(&context, reply).unwrap());
+        assert_eq!(errors, [ErrorCode::TOPIC_AUTHORIZATION_FAILED.0].into(), "{api_key}");
+    }
 }
 
 /// What is answered to somebody who may do everything with topics, and nothing else.

@@ -12,7 +12,6 @@ use kedge_config_schema::{ConfigKey, Conversion, TOPIC_CONFIGS, broker_config, t
 use kedge_controller::{
     Context, Random,
     configs::{AlterOptions, ConfigChange, ConfigOperation, ResourceChanges, incremental_alter_configs},
-    group_configs::GROUP_CONFIGS,
 };
 use kedge_log::LogConfig;
 use kedge_metadata_state::{
@@ -169,7 +168,13 @@ fn topic_row(key: &ConfigKey, text: &str) -> String {
 }
 
 fn group_row(name: &str, text: &str) -> String {
-    assert!(GROUP_CONFIGS.contains(&name), "{name} is not a group config");
+    if let Some(key) = kedge_config_schema::group_configs::other(name) {
+        return format!(
+            "| `{name}` | {} |  | {} |\n",
+            shown_default(key.default),
+            described(name, Effect::Honoured, text)
+        );
+    }
     let default = key_spec(&format!("group.{name}")).and_then(|spec| spec.default).unwrap();
     format!("| `{name}` | `{default}` | `group.{name}` | {} |\n", described(name, Effect::Honoured, text))
 }
@@ -198,7 +203,7 @@ fn tables(node: &TestNode) -> String {
         .map(|spec| spec.name.to_owned())
         .chain(unlisted_keys().map(|name| if name.ends_with('.') { format!("{name}*") } else { name.to_owned() }))
         .chain(TOPIC_CONFIGS.iter().map(|key| format!("topic:{}", key.name)))
-        .chain(GROUP_CONFIGS.map(|name| format!("group:{name}")))
+        .chain(kedge_config_schema::group_configs::names().map(|name| format!("group:{name}")))
         .filter(|key| !listed.contains(key.as_str()))
         .collect();
     assert!(missing.is_empty(), "add to broker/config/descriptions.txt: {missing:?}");

@@ -28,12 +28,11 @@ use kedge_controller_shell::{
     api::{self as controller_api, quorum::Quorum},
     runtime::{self as controller_runtime, CommitListener, ControllerConfig, ControllerHandle},
 };
-use kedge_coordinator::{groups::GroupCoordinator, producer_ids::ProducerIds, transactions::TransactionCoordinator};
 use kedge_log::{LogManager, LogManagerConfig, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Delta, Dialect, Image, MetadataVersion, Record, Touched,
     image::{BrokerRegistration, Endpoint},
-    metadata_version::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE},
+    metadata_version::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, SHARE_VERSION_FEATURE},
     records::{DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
 use kedge_metadata_store::{
@@ -61,7 +60,10 @@ use kedge_security::Secret;
 use tempfile::TempDir;
 
 use super::broker_apis;
-use crate::{services::Broker, settings};
+use crate::{
+    services::{Broker, BrokerParts},
+    settings,
+};
 
 pub(super) const ORDERS: Uuid = Uuid::from_bytes([7; 16]);
 
@@ -107,6 +109,7 @@ fn cluster(dialect: Dialect) -> Image {
         let feature_level = MetadataVersion::LATEST.feature_level();
         records.push(FeatureLevelRecord { name: METADATA_VERSION_FEATURE.to_owned(), feature_level }.into());
         records.push(FeatureLevelRecord { name: GROUP_VERSION_FEATURE.to_owned(), feature_level: 1 }.into());
+        records.push(FeatureLevelRecord { name: SHARE_VERSION_FEATURE.to_owned(), feature_level: 2 }.into());
         records.push(broker(3, true));
     }
     records.extend([
@@ -191,31 +194,10 @@ impl TestNode {
         link.store(Linked { link: Arc::new(OwnController(controller_apis.clone(), dialect.authority)), broker_epoch });
         update_replicas(&replicas, &before, &image.load().image);
 
-        let groups = GroupCoordinator::new(config.clone(), replicas.clone(), clock.clone());
-        let transactions = TransactionCoordinator::new(
-            &config,
-            image.clone(),
-            replicas.clone(),
-            groups.clone(),
-            connector.clone(),
-            clock.clone(),
-        );
-        let services = Arc::new(Broker {
-            broker_id: 1,
-            cluster_id: "cluster".to_owned(),
-            groups,
-            transactions,
-            quotas: settings::quotas(&config),
-            config,
-            image,
-            link,
-            replicas,
-            producer_ids: ProducerIds::default(),
-            all_topics: Default::default(),
-            new_id: kedge_net::random::random_uuid,
-            auto_creation: Default::default(),
-            clock,
-        });
+        let (cluster_id, quotas, new_id) =
+            ("cluster".to_owned(), settings::quotas(&config), kedge_net::random::random_uuid);
+        let services =
+            Broker::new(BrokerParts { config, cluster_id, image, link, replicas, quotas, connector, new_id, clock });
         TestNode { apis: broker_apis(&services), services, controller_apis, controller, _dir: dir }
     }
 

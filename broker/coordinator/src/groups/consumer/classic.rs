@@ -28,7 +28,7 @@ use super::{
 use crate::machine::{KeyedRecord, versioned};
 
 /// The order of a subscription means nothing.
-pub(super) fn sorted(mut names: Vec<String>) -> Vec<String> {
+pub(in super::super) fn sorted(mut names: Vec<String>) -> Vec<String> {
     names.sort();
     names.dedup();
     names
@@ -122,7 +122,7 @@ impl Group {
                 turn.reply(waiter, Reply::Join(refused));
             }
         }
-        group.unwritten = [self.tombstones(), group.all_records()].concat();
+        group.journal.unwritten = [self.tombstones(), group.all_records()].concat();
         group.loaded(turn);
         self.become_consumer(group);
         Ok(())

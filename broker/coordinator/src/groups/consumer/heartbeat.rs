@@ -19,7 +19,7 @@ const LEAVE_EPOCH: i32 = -1;
 /// Of a static member that stops, and whose successor is to get its partitions.
 const PAUSE_EPOCH: i32 = -2;
 /// Of what one member subscribes: its record has to fit a batch.
-pub(super) const SUBSCRIPTION_BYTES_MAX: usize = 512 << 10;
+pub(in super::super) const SUBSCRIPTION_BYTES_MAX: usize = 512 << 10;
 
 /// A heartbeat, and what is known of its sender.
 pub struct Beat<'a> {
@@ -103,6 +103,10 @@ impl Group {
         let found = match &self.consumer {
             _ if self.state == GroupState::Dead => Err(ErrorCode::COORDINATOR_NOT_AVAILABLE.into()),
             Some(_) => Ok(()),
+            None if self.share.is_some() => Err(Refusal(
+                ErrorCode::GROUP_ID_NOT_FOUND,
+                Some(format!("Group {:.255} is not a consumer group.", self.group_id)),
+            )),
             None if beat.request.member_epoch == JOIN_EPOCH => self.upgrade(&beat, turn),
             None => Err(ErrorCode::GROUP_ID_NOT_FOUND.into()),
         };

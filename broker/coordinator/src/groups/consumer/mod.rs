@@ -11,13 +11,12 @@
 //! group (`ConsumerGroup::reconcile`).
 //!
 //! Memory is ahead of the log: an event changes the group at once, and its response waits for the records. Writes keep
-//! their order, so the record in which one member releases a partition precedes the one that gives it to another. After
-//! a failed write, later records would build on one that the log may lack. The responses that depend on it fail, and
-//! the group is then written again as a whole (`events.rs`). The [parent module](super) has the rest of the argument.
+//! their order, so the record in which one member releases a partition precedes the one that gives it to another.
+//! `journal.rs` says what follows a failed write. The [parent module](super) has the rest of the argument.
 
 mod assignors;
 mod classic;
-pub(super) mod events;
+mod events;
 mod heartbeat;
 pub(super) mod records;
 mod subscriptions;
@@ -29,14 +28,13 @@ use kedge_protocol::{ErrorCode, Uuid, group_records::ConsumerGroupMemberMetadata
 use twox_hash::XxHash3_128;
 
 use self::records::Key;
-pub(super) use self::subscriptions::pattern_in;
 pub use self::{
     assignors::Assignor,
     heartbeat::{Beat, BeatReply, Refusal},
     subscriptions::{MatchedPatterns, Matches},
 };
-use super::group::GroupState;
-use crate::machine::KeyedRecord;
+pub(super) use self::{classic::sorted, heartbeat::SUBSCRIPTION_BYTES_MAX, subscriptions::pattern_in};
+use super::{group::GroupState, journal::Journal, share::ShareSettings};
 
 /// Topic ids with the numbers of partitions.
 pub type Partitions = BTreeSet<(Uuid, i32)>;
@@ -65,6 +63,8 @@ pub struct ConsumerSettings {
     pub may_upgrade: bool,
     /// It becomes classic again when the last such member has gone.
     pub may_downgrade: bool,
+    /// What applies instead if the group is a share group.
+    pub share: ShareSettings,
 }
 
 impl ConsumerSettings {
@@ -75,6 +75,7 @@ impl ConsumerSettings {
             session_timeout_ms: number("consumer.session.timeout.ms").unwrap_or(self.session_timeout_ms),
             heartbeat_interval_ms: number("consumer.heartbeat.interval.ms").unwrap_or(self.heartbeat_interval_ms),
             assignment_interval_ms: number("consumer.assignment.interval.ms").unwrap_or(self.assignment_interval_ms),
+            share: self.share.with_configs(number),
             ..self
         }
     }
@@ -212,14 +213,7 @@ pub struct ConsumerGroup {
     match_at_ms: i64,
     /// When the cluster's topics are looked at again.
     look_at_ms: i64,
-    /// What the present event has changed.
-    unwritten: Vec<KeyedRecord>,
-    /// Writes that have not ended.
-    writes_count: usize,
-    /// A write failed: its tombstones.
-    lost: Option<Vec<KeyedRecord>>,
-    /// Not before then is the group written anew.
-    rewrite_at_ms: i64,
+    pub(super) journal: Journal,
 }
 
 impl ConsumerGroup {
@@ -290,7 +284,7 @@ impl ConsumerGroup {
 
     /// Notes the present value of a key, or its tombstone, for the log.
     fn store(&mut self, key: Key<'_>) {
-        self.unwritten.push(self.record(key));
+        self.journal.unwritten.push(self.record(key));
     }
 
     fn next_epoch(&mut self) {

@@ -156,7 +156,7 @@ impl ConsumerGroup {
 
     pub(in super::super) fn tombstones(&self) -> Vec<KeyedRecord> {
         let own = self.keys().rev().map(|key| KeyedRecord::new(key.encode(&self.group_id), None));
-        self.lost.iter().flatten().cloned().chain(own).collect()
+        self.journal.lost_tombstones().chain(own).collect()
     }
 
     /// Applies a loaded record. Compaction can have removed any other record, so this depends on none.

@@ -30,7 +30,7 @@ use super::{
 };
 use crate::machine::{KeyedRecord, Machine, WaiterId, Write, versioned};
 
-const TOPIC: Uuid = Uuid::from_bytes([7; 16]);
+pub(super) const TOPIC: Uuid = Uuid::from_bytes([7; 16]);
 const CLIENTS: usize = 5;
 
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ struct World {
     loses_answers: bool,
 }
 
-fn topics(count: i32) -> TopicsImage {
+pub(super) fn topics(count: i32) -> TopicsImage {
     let partition = |partition_id| PartitionRecord { topic_id: TOPIC, partition_id, leader: -1, ..Default::default() };
     let topic = MetadataRecord::Topic(TopicRecord { name: "t".to_owned(), topic_id: TOPIC });
     let records = [topic].into_iter().chain((0..count).map(partition).map(MetadataRecord::Partition));
@@ -193,6 +193,7 @@ impl World {
                 Effect::Reply(waiter, reply) => self.hear(waiter.0 as usize, (!self.loses_answers).then_some(reply)),
                 Effect::Write(write) => self.writes.push_back(write),
                 Effect::Log(_) => {}
+                Effect::Errand(work) => panic!("{work:?}"),
             }
         }
         let mut owned = self.owned();

@@ -4,6 +4,7 @@ mod consumer_protocol;
 mod properties;
 mod records;
 mod runtime;
+mod share;
 mod topic_ids;
 mod transcripts;
 
@@ -14,8 +15,23 @@ use kedge_protocol::{
     wire::{Decoder, Message},
 };
 
-use super::{consumer::ConsumerSettings, core::Settings, group::CommittedOffset};
+use super::{
+    consumer::ConsumerSettings,
+    core::Settings,
+    group::CommittedOffset,
+    share::{ShareSettings, StateWork, StateWorker},
+};
 use crate::machine::KeyedRecord;
+
+/// For tests without share groups.
+pub(crate) struct NoStates;
+
+#[async_trait::async_trait]
+impl StateWorker for NoStates {
+    async fn carry_out(&self, work: &StateWork) -> Result<(), kedge_protocol::ErrorCode> {
+        panic!("{work:?}")
+    }
+}
 
 fn settings() -> Settings {
     Settings {
@@ -35,6 +51,12 @@ fn settings() -> Settings {
             max_size: 100,
             may_upgrade: true,
             may_downgrade: true,
+            share: ShareSettings {
+                session_timeout_ms: 45_000,
+                heartbeat_interval_ms: 5_000,
+                assignment_interval_ms: 1_000,
+                max_size: 100,
+            },
         },
     }
 }

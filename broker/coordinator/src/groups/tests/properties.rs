@@ -229,6 +229,7 @@ impl World {
             match effect {
                 Effect::Write(write) => self.writes.push_back(write),
                 Effect::Log(_) => {}
+                Effect::Errand(work) => panic!("{work:?}"),
                 Effect::Reply(waiter, reply) => {
                     let parked = self.parked.remove(&waiter).expect("an answer comes once");
                     self.answered += 1;

@@ -133,7 +133,8 @@ fn image(topics: &[(&str, Uuid)]) -> Image {
 
 fn coordinator(log: &Arc<MemoryLog>) -> Arc<GroupCoordinator> {
     let config = KafkaConfig { group_initial_rebalance_delay_ms: 3_000, ..KafkaConfig::for_test() };
-    let groups = GroupCoordinator::with_log(&config, log.clone(), Arc::new(ManualClock::default()));
+    let groups =
+        GroupCoordinator::new(&config, log.clone(), Arc::new(super::NoStates), Arc::new(ManualClock::default()));
     groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &Touched::default());
     groups
 }
@@ -263,8 +264,12 @@ async fn a_coordinator_that_is_on_its_way_is_loading() {
 /// Another broker names the coordinator of a new cluster before that one has heard of `__consumer_offsets`.
 #[tokio::test(start_paused = true)]
 async fn clients_ask_again_where_the_topic_is_not_known_yet() {
-    let groups =
-        GroupCoordinator::with_log(&KafkaConfig::for_test(), MemoryLog::new(), Arc::new(ManualClock::default()));
+    let groups = GroupCoordinator::new(
+        &KafkaConfig::for_test(),
+        MemoryLog::new(),
+        Arc::new(super::NoStates),
+        Arc::new(ManualClock::default()),
+    );
     assert_eq!(committed(&groups), Err(ErrorCode::COORDINATOR_LOAD_IN_PROGRESS));
     assert_eq!(groups.commit(commit(1)).await, [ErrorCode::COORDINATOR_LOAD_IN_PROGRESS]);
     groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &Touched::default());
@@ -278,7 +283,8 @@ async fn clients_ask_again_where_the_topic_is_not_known_yet() {
 async fn an_election_waits_for_the_topic_to_be_known() {
     let log = MemoryLog::new();
     let config = KafkaConfig::for_test();
-    let groups = GroupCoordinator::with_log(&config, log.clone(), Arc::new(ManualClock::default()));
+    let groups =
+        GroupCoordinator::new(&config, log.clone(), Arc::new(super::NoStates), Arc::new(ManualClock::default()));
     groups.elected(0, 0);
     assert!(!groups.list().is_loading);
     let first = image(&[(GROUP_METADATA_TOPIC, TOPIC)]);
@@ -481,7 +487,8 @@ async fn a_deleted_group_is_gone_after_a_reload_too() {
 #[tokio::test(start_paused = true)]
 async fn a_clock_that_is_set_right_expires_no_offsets() {
     let clock = Arc::new(ManualClock::default());
-    let groups = GroupCoordinator::with_log(&KafkaConfig::for_test(), MemoryLog::new(), clock.clone());
+    let groups =
+        GroupCoordinator::new(&KafkaConfig::for_test(), MemoryLog::new(), Arc::new(super::NoStates), clock.clone());
     groups.on_metadata(&image(&[(GROUP_METADATA_TOPIC, TOPIC)]), &Touched::default());
     groups.elected(0, 0);
     loaded(&groups).await;

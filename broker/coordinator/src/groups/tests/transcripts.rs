@@ -59,6 +59,7 @@ impl Scene {
                     self.writes.push_back(write);
                     format!("    write {}", records.join("; "))
                 }
+                Effect::Errand(work) => panic!("{work:?}"),
                 Effect::Log(line) => format!("    log {line}"),
             };
             self.line(&line);
@@ -235,6 +236,7 @@ fn answer(reply: &Reply) -> String {
         Reply::Sync(sync) => format!("sync {} {:?}", sync.error.name(), sync.assignment),
         Reply::Commit(codes) => format!("commit {}", names(codes)),
         Reply::Mark(result) => format!("marker {result:?}"),
+        Reply::Share(_) => unreachable!("no transcript has a share group"),
         Reply::Beat(reply) => format!("heartbeat {reply:?}"),
         Reply::Delete(code) => format!("delete {}", code.name()),
         Reply::DeleteOffsets(Ok(codes)) => format!("delete offsets {}", names(codes)),

@@ -90,7 +90,12 @@ impl Cluster {
         let markers = Markers {
             broker_id: 1,
             image,
-            groups: GroupCoordinator::new(config, replicas.clone(), clock.clone()),
+            groups: GroupCoordinator::new(
+                &config,
+                replicas.clone(),
+                Arc::new(crate::groups::tests::NoStates),
+                clock.clone(),
+            ),
             replicas,
             leaders: ConnectionPool::new(connector, "PLAINTEXT", "test"),
             clock,
@@ -137,7 +142,14 @@ impl Cluster {
             tokio::time::sleep(Duration::from_secs(2)).await;
             after_2_s();
         };
-        let send = self.markers.send(&marking, ShardTerm { leader_epoch: 0, since: self.began });
+        let send = self.markers.send(
+            &marking,
+            ShardTerm {
+                id: kedge_metadata_state::TopicIdPartition { topic_id: Uuid::ZERO, partition_id: 0 },
+                leader_epoch: 0,
+                since: self.began,
+            },
+        );
         tokio::join!(timeout(REQUEST_TIMEOUT * 3, send), change).0.expect("the markers are accepted");
         self.arrivals.lock().clone()
     }

@@ -41,6 +41,37 @@ impl FetchSlice {
         self.check_with(check, &|_| false)
     }
 
+    /// Shortens the slice to its whole batches that begin below `end_offset`, and returns their headers.
+    ///
+    /// If not even the first header can be read, the slice stays as it is, and [`FetchSlice::check`] reports why.
+    pub fn keep_batches_below(&mut self, end_offset: i64) -> Vec<BatchHeader> {
+        let mut headers = Vec::new();
+        let Some(Ok(Some(file))) = self.file.as_ref().filter(|_| !self.is_empty()).map(|file| file.get()) else {
+            return headers;
+        };
+        let mut scanner =
+            BatchScanner::new(&*file, &self.path, self.position, self.readable_end).starting_with_one_header();
+        let mut size_bytes = 0;
+        loop {
+            match scanner.next() {
+                Ok(Some((_, header)))
+                    if (headers.is_empty() || header.base_offset < end_offset)
+                        && size_bytes + header.size_bytes() <= self.size_bytes =>
+                {
+                    size_bytes += header.size_bytes();
+                    headers.push(header);
+                    if header.next_offset() >= end_offset {
+                        break;
+                    }
+                }
+                Err(_) if headers.is_empty() => return headers,
+                _ => break,
+            }
+        }
+        self.size_bytes = size_bytes;
+        headers
+    }
+
     fn check_with(&mut self, check: SliceCheck, has_wrong_epoch: &dyn Fn(&BatchHeader) -> bool) -> Result<()> {
         let Some(file) = self.file.as_ref().filter(|_| !self.is_empty()) else { return Ok(()) };
         let file = match file.get() {

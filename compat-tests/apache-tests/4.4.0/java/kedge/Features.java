@@ -7,7 +7,7 @@ import org.apache.kafka.server.common.MetadataVersion;
 
 /** Changes the feature levels with which Kafka's formatter prepares a cluster for Kedge. */
 public final class Features {
-    private static final Set<String> MISSING = Set.of("share.version", "streams.version");
+    private static final Set<String> MISSING = Set.of("streams.version");
 
     private Features() {}
 
@@ -16,7 +16,7 @@ public final class Features {
         return requested.isProduction() ? requested : MetadataVersion.latestProduction();
     }
 
-    /** Leaves out share groups and streams groups. */
+    /** Leaves out streams groups. */
     public static Map<String, Short> ofKedge(Map<String, Short> requested) {
         Map<String, Short> levels = new TreeMap<>(requested);
         levels.keySet().removeAll(MISSING);

@@ -118,18 +118,14 @@ impl<'a> Consumer<'a> {
 
     /// Consumes until one of the reasons in [`Ended`] applies.
     pub async fn run(&mut self) -> Result<Ended, Error> {
-        let mut interrupt = signal(SignalKind::interrupt()).map_err(Error::consume)?;
-        let mut terminate = signal(SignalKind::terminate()).map_err(Error::consume)?;
         if self.options.max_messages == Some(0) {
             return Ok(Ended::Enough);
         }
-        let ended = tokio::select! {
-            ended = self.work() => return ended,
-            _ = interrupt.recv() => Ended::Signal(130),
-            _ = terminate.recv() => Ended::Signal(143),
-        };
-        // The signal may have cancelled a call, and left its response partly read.
-        self.client.drop_connections();
+        let ended = until_signal(self.work()).await?;
+        if let Ended::Signal(_) = ended {
+            // The signal may have cancelled a call, and left its response partly read.
+            self.client.drop_connections();
+        }
         Ok(ended)
     }
 
@@ -439,6 +435,17 @@ impl<'a> Consumer<'a> {
             return Ok(Some(Ended::OutputClosed));
         }
         Ok(max.is_some_and(|max| self.consumed_count >= max).then_some(Ended::Enough))
+    }
+}
+
+/// Runs `work` until it ends, or until SIGINT or SIGTERM arrives.
+pub(crate) async fn until_signal(work: impl Future<Output = Result<Ended, Error>>) -> Result<Ended, Error> {
+    let mut interrupt = signal(SignalKind::interrupt()).map_err(Error::consume)?;
+    let mut terminate = signal(SignalKind::terminate()).map_err(Error::consume)?;
+    tokio::select! {
+        ended = work => ended,
+        _ = interrupt.recv() => Ok(Ended::Signal(130)),
+        _ = terminate.recv() => Ok(Ended::Signal(143)),
     }
 }
 

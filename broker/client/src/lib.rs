@@ -3,7 +3,7 @@
 //! canary, which runs inside a broker, and has to see each failed attempt that this producer would retry.
 //!
 //! Start with [`peer`], a connection to one node. [`admin`] builds on it: it finds the right node for a request, and retries.
-//! [`producer`] and [`consumer`] use both. [`key_values`] holds the client's properties. [`tool`] has what the commands share.
+//! [`producer`], [`consumer`] and [`share_consumer`] use both. [`key_values`] holds the client's properties. [`tool`] has what the commands share.
 
 pub mod admin;
 pub mod consumer;
@@ -12,6 +12,7 @@ pub mod key_values;
 pub mod peer;
 pub mod producer;
 pub mod servers;
+pub mod share_consumer;
 pub mod tool;
 pub mod topic_filter;
 

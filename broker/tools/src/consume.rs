@@ -1,4 +1,5 @@
-//! `kedge consume`: Kafka 3.9's `kafka-console-consumer.sh`. It prints the values of a topic's records, a line each.
+//! `kedge consume`: Kafka 3.9's `kafka-console-consumer.sh`. It prints the values of a topic's records, a line each. With `--share`, it
+//! is Kafka 4.4's `kafka-console-share-consumer.sh`.
 //!
 //! Its group uses the range assignor, which every Java consumer offers too. Formatters and deserialisers are Java classes: the
 //! default formatter is there, and the deserialisers of strings, bytes, longs and integers.
@@ -12,6 +13,7 @@ use kedge_client::{
         settings::{Begin, ConsumerOptions, GroupSettings, PARTITION_MAX_BYTES, Subscription, is_read_committed},
     },
     key_values::KeyValues,
+    share_consumer::{ShareConsumer, Verdict},
     topic_filter::TopicFilter,
 };
 use kedge_net::random::random_seed;
@@ -61,10 +63,20 @@ pub struct ConsumeArgs {
     /// Consumer group to join. By default, the tool uses a group with a random name and commits no offsets.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Option<String>,
+    /// Reads --topic as a member of a share group, and accepts each record after printing it. The default group is
+    /// console-share-consumer.
+    #[arg(long, requires = "topic", conflicts_with_all = ["partition", "from_beginning", "isolation_level"])]
+    share: bool,
+    /// With --share, releases the records, so that they are delivered again.
+    #[arg(long, requires = "share", conflicts_with = "reject")]
+    release: bool,
+    /// With --share, rejects the records.
+    #[arg(long, requires = "share")]
+    reject: bool,
     /// Sets an output property: print.timestamp, print.partition, print.offset, print.headers, print.key, print.value,
     /// key.separator, line.separator, headers.separator, null.literal, key.deserializer or value.deserializer. Can be
     /// repeated.
-    #[arg(long, value_name = "KEY=VALUE")]
+    #[arg(long, alias = "formatter-property", value_name = "KEY=VALUE")]
     property: Vec<String>,
     /// Properties file with output properties. --property overrides it.
     #[arg(long, value_name = "FILE")]
@@ -81,11 +93,11 @@ pub struct ConsumeArgs {
     /// Sets a consumer property: auto.offset.reset, enable.auto.commit, auto.commit.interval.ms, group.id,
     /// isolation.level, session.timeout.ms, max.poll.interval.ms, heartbeat.interval.ms, client.id, or a security
     /// setting. Can be repeated.
-    #[arg(long, value_name = "KEY=VALUE")]
+    #[arg(long, alias = "command-property", value_name = "KEY=VALUE")]
     consumer_property: Vec<String>,
     /// Properties file with consumer properties, including security.protocol, ssl.* and sasl.*. --consumer-property
     /// overrides it.
-    #[arg(long = "consumer.config", value_name = "FILE")]
+    #[arg(long = "consumer.config", aliases = ["command-config", "consumer-config"], value_name = "FILE")]
     consumer_config: Option<PathBuf>,
     /// Isolation level: read_committed or read_uncommitted [default: read_uncommitted].
     #[arg(long, value_name = "LEVEL")]
@@ -110,6 +122,9 @@ pub fn main(args: &ConsumeArgs) -> ExitCode {
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let mut printer = Printer::new(formatter, &mut out);
     let ended = super::block_on(async {
+        if let Some(topic) = args.topic.clone().filter(|_| args.share) {
+            return Ok(ShareConsumer::new(options, topic, args.verdict(), &mut printer)?.run().await?);
+        }
         let mut consumer = Consumer::new(options, &mut printer)?;
         let ended = consumer.run().await;
         consumer.close().await;
@@ -132,6 +147,14 @@ pub fn main(args: &ConsumeArgs) -> ExitCode {
 }
 
 impl ConsumeArgs {
+    fn verdict(&self) -> Verdict {
+        match (self.release, self.reject) {
+            (true, _) => Verdict::Release,
+            (_, true) => Verdict::Reject,
+            _ => Verdict::Accept,
+        }
+    }
+
     fn options(&self) -> Result<(ConsumerOptions, Formatter), ToolError> {
         let subscription = self.subscription()?;
         let Some(servers) = &self.bootstrap_server else {
@@ -225,7 +248,10 @@ impl ConsumeArgs {
         if !names.is_empty() && self.partition.is_some() {
             return Err(usage(TOOL, "Options group and partition cannot be specified together."));
         }
-        let invented = || format!("console-consumer-{}", random_seed() % 100_000);
+        let invented = || match self.share {
+            true => "console-share-consumer".to_owned(),
+            false => format!("console-consumer-{}", random_seed() % 100_000),
+        };
         let name = names.first().map_or_else(invented, |name| (*name).to_owned());
         // A group that nobody named is not used again: its offsets are not kept.
         Ok(GroupSettings::of(name, consumer, !names.is_empty())?)

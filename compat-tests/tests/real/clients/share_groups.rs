@@ -168,4 +168,18 @@ fn partitions_take_turns_and_a_new_group_does_not_inherit_the_position_of_a_dele
     former.beat(-1);
     assert!(run_tool(&site, &bootstrap, "groups --share --delete --group g").contains("was successful"));
     assert_eq!(first_offsets(&mut Member::join(&bootstrap, "next")), [Some(0); 2]);
+
+    run_tool(
+        &site,
+        &bootstrap,
+        "configs --alter --group console-share-consumer --add-config share.auto.offset.reset=earliest",
+    );
+    let consume = |options: &str| {
+        let line = format!("consume --share --topic jobs --property print.key=true {options}");
+        Vec::from_iter(run_tool(&site, &bootstrap, &line).lines().map(str::to_owned))
+    };
+    assert_eq!(consume("--max-messages 7 --release").len(), 7);
+    let mut printed = [consume("--max-messages 30 --reject"), consume("--max-messages 70")].concat();
+    printed.sort_by_key(|line| line.split('\t').next().unwrap().parse::<u8>().unwrap());
+    assert_eq!(printed, Vec::from_iter(lines.lines()));
 }

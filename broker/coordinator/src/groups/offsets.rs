@@ -42,7 +42,7 @@ pub(super) fn group_store_error(log_error: ErrorCode) -> ErrorCode {
 
 impl Group {
     pub(super) fn commit(&mut self, request: CommitRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
-        if let Err(error) = self.check_commit(&request) {
+        if let Err(error) = self.check_commit(&request, turn.settings.consumer.follows_kafka_4) {
             return turn.reply(waiter, Reply::Commit(vec![error; request.offsets.len()]));
         }
         if let Some(member) = self.members.get_mut(&request.member_id).filter(|_| request.transaction.is_none()) {
@@ -82,7 +82,7 @@ impl Group {
         stored.collect()
     }
 
-    fn check_commit(&self, request: &CommitRequest) -> Result<(), ErrorCode> {
+    fn check_commit(&self, request: &CommitRequest, follows_kafka_4: bool) -> Result<(), ErrorCode> {
         if self.state == GroupState::Dead {
             return Err(ErrorCode::COORDINATOR_NOT_AVAILABLE);
         }
@@ -109,6 +109,9 @@ impl Group {
             let needs_epochs = group.members.get(&request.member_id).is_some_and(|member| !member.is_classic());
             if request.is_before_epochs && needs_epochs {
                 return Err(ErrorCode::UNSUPPORTED_VERSION);
+            }
+            if !follows_kafka_4 {
+                return group.check_epoch(&request.member_id, request.generation_id);
             }
             let partitions = request.offsets.iter().map(|((_, number), offset)| Some((offset.topic_id?, *number)));
             return group.check_commit(&request.member_id, request.generation_id, partitions);

@@ -55,7 +55,7 @@ pub struct ConsumerSettings {
     pub heartbeat_interval_ms: i32,
     /// The shortest time between two assignments. Without it, n members that join together would cost n assignments of the whole group.
     pub assignment_interval_ms: i32,
-    /// As in Kafka 4, a new group begins in epoch 1, and the assignment interval applies.
+    /// As in Kafka 4, a new group begins in epoch 1, the assignment interval applies, and a commit may have an earlier epoch.
     pub follows_kafka_4: bool,
     /// Members of one group.
     pub max_size: usize,

@@ -381,6 +381,9 @@ fn an_earlier_epoch_may_commit_only_for_partitions_that_the_member_has_held_sinc
     }
 
     // One partition that fails refuses the whole commit.
+    world
+        .core
+        .set_consumer_settings(ConsumerSettings { follows_kafka_4: true, ..settings().consumer }, Default::default());
     for (numbers, expected) in [(kept, ErrorCode::NONE), (all, ErrorCode::STALE_MEMBER_EPOCH)] {
         let committed = CommittedOffset { topic_id: Some(TOPIC), ..offset(1, 0) };
         let offsets = numbers.iter().map(|number| (("t".to_owned(), *number), committed.clone())).collect();

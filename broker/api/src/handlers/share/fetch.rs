@@ -23,28 +23,37 @@ use kedge_protocol::{
 use kedge_replica::api::leader_hint::HintedNodes;
 use kedge_share::{Failure, FetchParams, Fetched, Session};
 use kedge_share_partition::Acquired;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::acknowledge::{Reading, acknowledge_all, for_client, hint, parse};
 use crate::services::Broker;
 
 const RECORD_LIMIT_MODE: i8 = 1;
+const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
     context: RequestContext,
     request: ShareFetchRequest,
 ) -> Answer<ShareFetchResponse> {
-    match respond(&broker, &context, &request).await {
-        Ok(answer) => answer,
-        Err(Refusal(code, error_message)) => {
-            if code == ErrorCode::SHARE_SESSION_LIMIT_REACHED {
-                // The client asks again at once.
-                sleep(max_wait(&request)).await;
+    let mut result = respond(&broker, &context, &request).await;
+    if matches!(result, Err(Refusal(ErrorCode::SHARE_SESSION_LIMIT_REACHED, _))) {
+        // A refused client asks again at once, so the request waits. It is served if another session ends meanwhile.
+        let is_full =
+            || broker.share_partitions.sessions_size().0 >= broker.config.group_share_max_share_sessions as usize;
+        let room = async {
+            sleep(ROOM_CHECK_INTERVAL).await;
+            while is_full() {
+                sleep(ROOM_CHECK_INTERVAL).await;
             }
-            ShareFetchResponse { error_code: code.0, error_message, ..Default::default() }.into()
+        };
+        if timeout(max_wait(&request), room).await.is_ok() && request.share_session_epoch == Session::FIRST_EPOCH {
+            result = respond(&broker, &context, &ShareFetchRequest { max_wait_ms: 0, ..request }).await;
         }
     }
+    result.unwrap_or_else(|Refusal(code, error_message)| {
+        ShareFetchResponse { error_code: code.0, error_message, ..Default::default() }.into()
+    })
 }
 
 fn max_wait(request: &ShareFetchRequest) -> Duration {

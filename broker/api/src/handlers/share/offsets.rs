@@ -200,8 +200,11 @@ pub(crate) async fn alter(
                 partitions: partitions.collect(),
             });
         }
-        super::ensure_state_topic(&broker, &context);
-        broker.groups.change_share_group(&request.group_id, Change::SetOffsets(offsets), &image.topics).await?;
+        // A request whose partitions are all refused neither creates the group nor depends on its state.
+        if !offsets.is_empty() {
+            super::ensure_state_topic(&broker, &context);
+            broker.groups.change_share_group(&request.group_id, Change::SetOffsets(offsets), &image.topics).await?;
+        }
         Ok(AlterShareGroupOffsetsResponse { responses, ..Default::default() })
     };
     let refused = |Refusal(code, error_message)| AlterShareGroupOffsetsResponse {

@@ -71,6 +71,11 @@ pub(crate) fn parse_versioned<M: Message>(value: Bytes) -> Result<M, DecodeError
     M::decode(version, &mut input)
 }
 
+/// The same for a record's value, which a tombstone lacks.
+pub(crate) fn parse_value<M: Message>(value: Option<Bytes>) -> Result<Option<M>, DecodeError> {
+    value.map(parse_versioned).transpose()
+}
+
 /// A producer id and its epoch.
 pub type Producer = (i64, i16);
 

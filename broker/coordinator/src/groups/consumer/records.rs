@@ -11,7 +11,7 @@ use kedge_protocol::{
 };
 
 use super::{ConsumerGroup, Holding, Partitions, Progress, by_topic};
-use crate::machine::{KeyedRecord, parse_versioned, versioned};
+use crate::machine::{KeyedRecord, parse_value, versioned};
 
 /// What a record is about: the group, or the member with that id.
 #[derive(Clone, Copy, Debug)]
@@ -63,9 +63,6 @@ pub(in super::super) fn parse(
     key: &mut Decoder,
     value: Option<Bytes>,
 ) -> Result<Option<(String, Entry)>, DecodeError> {
-    fn read<M: Message>(value: Option<Bytes>) -> Result<Option<M>, DecodeError> {
-        value.map(parse_versioned).transpose()
-    }
     // The keys of a group have one shape, and those of a member another.
     let ConsumerGroupMemberMetadataKey { group_id, member_id } = match key_version {
         3 | 4 | 6 => {
@@ -76,12 +73,12 @@ pub(in super::super) fn parse(
         _ => return Ok(None),
     };
     let entry = match key_version {
-        3 => Entry::Epoch(read(value)?),
-        4 => Entry::Topics(read(value)?),
-        5 => Entry::Metadata(member_id, read(value)?.map(Box::new)),
-        6 => Entry::AssignmentEpoch(read(value)?),
-        7 => Entry::Target(member_id, read(value)?),
-        _ => Entry::Holding(member_id, read(value)?),
+        3 => Entry::Epoch(parse_value(value)?),
+        4 => Entry::Topics(parse_value(value)?),
+        5 => Entry::Metadata(member_id, parse_value(value)?.map(Box::new)),
+        6 => Entry::AssignmentEpoch(parse_value(value)?),
+        7 => Entry::Target(member_id, parse_value(value)?),
+        _ => Entry::Holding(member_id, parse_value(value)?),
     };
     Ok(Some((group_id, entry)))
 }

@@ -14,7 +14,7 @@ use kedge_protocol::{
 use super::{ShareGroup, TopicPartitions as Topics};
 use crate::{
     groups::consumer::{Partitions, by_topic, sorted},
-    machine::{KeyedRecord, parse_versioned, versioned},
+    machine::{KeyedRecord, parse_value, versioned},
 };
 
 /// What a record is about: the group, or the member with that ID.
@@ -68,9 +68,6 @@ pub(in super::super) fn parse(
     key: &mut Decoder,
     value: Option<Bytes>,
 ) -> Result<(String, Entry), DecodeError> {
-    fn read<M: Message>(value: Option<Bytes>) -> Result<Option<M>, DecodeError> {
-        value.map(parse_versioned).transpose()
-    }
     // The keys of a group have one shape, and those of a member another.
     let ShareGroupMemberMetadataKey { group_id, member_id } = match key_version {
         10 | 13 | 14 => ShareGroupMemberMetadataKey::decode(10, key)?,
@@ -80,12 +77,12 @@ pub(in super::super) fn parse(
         },
     };
     let entry = match key_version {
-        10 => Entry::Metadata(member_id, read(value)?),
-        11 => Entry::Epoch(read(value)?),
-        12 => Entry::AssignmentEpoch(read(value)?),
-        13 => Entry::Target(member_id, read(value)?),
-        14 => Entry::Assignment(member_id, read(value)?),
-        _ => Entry::States(read(value)?),
+        10 => Entry::Metadata(member_id, parse_value(value)?),
+        11 => Entry::Epoch(parse_value(value)?),
+        12 => Entry::AssignmentEpoch(parse_value(value)?),
+        13 => Entry::Target(member_id, parse_value(value)?),
+        14 => Entry::Assignment(member_id, parse_value(value)?),
+        _ => Entry::States(parse_value(value)?),
     };
     Ok((group_id, entry))
 }

@@ -448,7 +448,7 @@ def the_move_to_apache_kafka_goes_back():
 @step
 def the_move_to_apache_kafka_is_killed_and_repeated():
     kill("move --to apache-4", before="rm*-replaced-by-kedge")
-    assert "can still return to Kedge" in rolling("move --to apache-4")
+    assert "keeps its feature levels" in rolling("move --to apache-4")
     assert images() == ["apache/kafka"] * 3
     check_nothing_is_lost()
     docker("rm", "--force", "shop-zookeeper-1")

@@ -217,7 +217,7 @@ def the_move_to_apache_kafka_is_killed_and_repeated():
     before = starts()
     kill_at("stopping", "move --to apache-4")
     kill_at("handover start --execute", "move --to apache-4")
-    assert "can still return to Kedge" in rolling("move --to apache-4")
+    assert "keeps its feature levels" in rolling("move --to apache-4")
     assert_runs(APACHE_4)
     assert_restarts(before, [1, 1, 1])
     assert static_config("num.replica.fetchers") == ["2"] * 3
@@ -244,8 +244,10 @@ def the_cluster_ends_on_apache_kafka_with_its_features():
     rolling("move --to apache-4 --approve upgrade-features")
     features = cluster.tool(f"org.apache.kafka.tools.FeatureCommand {AS_ADMIN} describe", "/opt/kafka-4")
     assert re.search(r"metadata\.version.*FinalizedVersionLevel: 4\.4", features), features
-    assert "Kedge cannot run this cluster" in rolling("move --to kedge", (3,))
     assert "ends at the step upgrade-features" in rolling("move --to apache-4 --back", (3,))
+    rolling("move --to kedge --approve other-nodes,passive-voters")
+    clients.check()
+    rolling("move --to apache-4")
     rolling("configure --nodes 2 --set num.replica.fetchers=3")
     KAFKA2.reboot()
     clients.wait_until_in_sync()

@@ -469,7 +469,7 @@ codes! {
         "On each broker, run kedge handover check --from FILE --write NEW_FILE, and start Apache Kafka with the new \
          file.";
     pub HANDOVER_MIXED_CLUSTER 812 Warn, "Apache Kafka 4 brokers under Kedge controllers",
-        "A Kedge controller rejects the topic configs that are new in Kafka 4, and has no streams groups.",
+        "A Kedge controller rejects the topic configs that are new in Kafka 4.",
         "No action is needed, unless you need those.";
     pub(crate) HANDOVER_GROUP_VERSION 813 Warn, "a feature that an Apache Kafka 3.9 controller does not support",
         "Apache Kafka exits when it reads a feature level that it does not support.",

@@ -40,12 +40,18 @@ NEW_MESSAGES = ["UnregisterControllerRequest", "UnregisterControllerResponse", "
 SHARE_APIS = ["ShareGroupHeartbeat", "ShareGroupDescribe", "ShareFetch", "ShareAcknowledge", "InitializeShareGroupState",
               "ReadShareGroupState", "WriteShareGroupState", "DeleteShareGroupState", "ReadShareGroupStateSummary",
               "DescribeShareGroupOffsets", "AlterShareGroupOffsets", "DeleteShareGroupOffsets"]
-NEW_MESSAGES += [api + kind for api in SHARE_APIS for kind in ["Request", "Response"]]
+STREAMS_APIS = ["StreamsGroupHeartbeat", "StreamsGroupDescribe", "StreamsGroupTopologyDescriptionUpdate"]
+NEW_MESSAGES += [api + kind for api in SHARE_APIS + STREAMS_APIS for kind in ["Request", "Response"]]
 SHARE_RECORDS = [
     f"Share{kind}{part}"
     for kind in ["GroupMemberMetadata", "GroupMetadata", "GroupTargetAssignmentMetadata", "GroupTargetAssignmentMember",
                  "GroupCurrentMemberAssignment", "GroupStatePartitionMetadata", "Snapshot", "Update"]
     for part in ["Key", "Value"]]
+STREAMS_RECORDS = [
+    f"StreamsGroup{kind}{part}"
+    for kind in ["Metadata", "MemberMetadata", "TargetAssignmentMetadata", "TargetAssignmentMember", "CurrentMemberAssignment", "Topology"]
+    for part in ["Key", "Value"]]
+NEW_RECORDS = SHARE_RECORDS + STREAMS_RECORDS
 # Only a quorum reads this tagged field of Fetch 18. It would make every partition of a fetch larger in memory.
 OMITTED_TAGS = {"HighWatermark"}
 # Tagged fields that NEWER_KAFKA has added to an existing version.
@@ -225,7 +231,7 @@ def write(name, definitions):
         # Kafka 4.1 added this field.
         last = "  expireTimestamp int64 1 default=-1 ignorable\n"
         text = text.replace(last, last + "  topicId uuid 4+ tag=0 ignorable\n")
-    newer = NEWER_APIS + NEWER_RECORDS + NEW_MESSAGES + SHARE_RECORDS
+    newer = NEWER_APIS + NEWER_RECORDS + NEW_MESSAGES + NEW_RECORDS
     has_newer = any(d["name"] in newer or d["name"].removesuffix("Request") in newer for d in definitions)
     releases = f"{KAFKA} and {NEWER_KAFKA}" if has_newer else KAFKA
     (SCHEMAS / name).write_text(f"# Facts of Apache Kafka {releases}, by scripts/xtask/convert_schemas.py.\n\n{text}")
@@ -235,8 +241,8 @@ def main():
     definitions, newer = load_definitions(KAFKA, JARS), load_definitions(NEWER_KAFKA, NEWER_JARS)
     for name in [api + kind for api in NEWER_APIS for kind in ["Request", "Response"]] + NEWER_RECORDS:
         add_newer_versions(definitions[name], newer[name])
-    definitions |= {name: newer[name] for name in NEW_MESSAGES} | {name: as_data(newer[name]) for name in SHARE_RECORDS}
-    for name in NEW_MESSAGES + SHARE_RECORDS:
+    definitions |= {name: newer[name] for name in NEW_MESSAGES} | {name: as_data(newer[name]) for name in NEW_RECORDS}
+    for name in NEW_MESSAGES + NEW_RECORDS:
         drop_unused_fields(definitions[name]["fields"], bounds(definitions[name]["validVersions"])[0])
     SCHEMAS.mkdir(parents=True, exist_ok=True)
     for old in SCHEMAS.glob("*.schema"):
@@ -251,6 +257,7 @@ def main():
     write("control_records.schema", [definitions[n] for n in CONTROL_RECORDS] + EXTRA_CONTROL)
     write("group_records.schema", [definitions[n] for n in GROUP_RECORDS])
     write("share_records.schema", [definitions[n] for n in SHARE_RECORDS])
+    write("streams_records.schema", [definitions[n] for n in STREAMS_RECORDS])
     write("transaction_records.schema", [definitions[n] for n in TRANSACTION_RECORDS])
     write("consumer_protocol.schema", [definitions[n] for n in CONSUMER_PROTOCOL])
     write("headers.schema", [definitions[n] for n in HEADERS])

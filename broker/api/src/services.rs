@@ -5,13 +5,13 @@ mod all_topics;
 use std::{collections::BTreeMap, sync::Arc};
 
 use kedge_config::KafkaConfig;
+use kedge_coordinator::groups::consumer::Refusal;
 use kedge_coordinator::{
     groups::GroupCoordinator, producer_ids::ProducerIds, share_state::ShareCoordinator,
     transactions::TransactionCoordinator,
 };
 use kedge_metadata_state::BrokerId;
 use kedge_net::{clock::SharedClock, connector::SharedConnector, quotas::Quotas};
-use kedge_protocol::ErrorCode;
 use kedge_protocol::Uuid;
 use kedge_replica::{ImageCell, LinkCell, ReplicaManager};
 use kedge_share::SharePartitions;
@@ -24,11 +24,11 @@ pub(crate) use all_topics::ResponseKey;
 #[derive(Debug, Default)]
 pub struct AutoCreation {
     /// Each topic has the error with which the controller has just refused it, if it has.
-    asked: Mutex<BTreeMap<String, Option<ErrorCode>>>,
+    asked: Mutex<BTreeMap<String, Option<Refusal>>>,
 }
 
 impl AutoCreation {
-    pub(crate) fn asked(&self) -> MutexGuard<'_, BTreeMap<String, Option<ErrorCode>>> {
+    pub(crate) fn asked(&self) -> MutexGuard<'_, BTreeMap<String, Option<Refusal>>> {
         self.asked.lock()
     }
 }

@@ -57,52 +57,9 @@ pub fn controller_settings(config: &KafkaConfig, cluster_id: &str) -> Settings {
         token_key: token_key(config),
         controller_quota_window_num: config.controller_quota_window_num,
         controller_quota_window_size_seconds: config.controller_quota_window_size_seconds,
-        group_configs: group_config_settings(config),
+        group_configs: GroupConfigSettings::new(|key| config.value_of(key)?.parse().ok()),
         static_configs: config.static_configs.clone(),
     }
-}
-
-fn group_config_settings(config: &KafkaConfig) -> GroupConfigSettings {
-    // In the order of the names.
-    let values = [
-        (
-            config.group_consumer_assignment_interval_ms,
-            config.group_consumer_min_assignment_interval_ms..=config.group_consumer_max_assignment_interval_ms,
-        ),
-        (
-            config.group_consumer_heartbeat_interval_ms,
-            config.group_consumer_min_heartbeat_interval_ms..=config.group_consumer_max_heartbeat_interval_ms,
-        ),
-        (
-            config.group_consumer_session_timeout_ms,
-            config.group_consumer_min_session_timeout_ms..=config.group_consumer_max_session_timeout_ms,
-        ),
-        (
-            config.group_share_assignment_interval_ms,
-            config.group_share_min_assignment_interval_ms..=config.group_share_max_assignment_interval_ms,
-        ),
-        (
-            config.group_share_delivery_count_limit,
-            config.group_share_min_delivery_count_limit..=config.group_share_max_delivery_count_limit,
-        ),
-        (
-            config.group_share_heartbeat_interval_ms,
-            config.group_share_min_heartbeat_interval_ms..=config.group_share_max_heartbeat_interval_ms,
-        ),
-        (
-            config.group_share_partition_max_record_locks,
-            config.group_share_min_partition_max_record_locks..=config.group_share_max_partition_max_record_locks,
-        ),
-        (
-            config.group_share_record_lock_duration_ms,
-            config.group_share_min_record_lock_duration_ms..=config.group_share_max_record_lock_duration_ms,
-        ),
-        (
-            config.group_share_session_timeout_ms,
-            config.group_share_min_session_timeout_ms..=config.group_share_max_session_timeout_ms,
-        ),
-    ];
-    GroupConfigSettings(kedge_config_schema::group_configs::NUMBERS.into_iter().zip(values).collect())
 }
 
 /// The listener on which a controller sends metadata to brokers in ZooKeeper mode. A dedicated controller may name none, and then uses

@@ -165,28 +165,21 @@ impl Publisher {
 
     /// Coordinators come and go with the leadership of their topic's partitions.
     fn tell_coordinators(&self, before: &Image, after: &Image, touched: &Touched) {
-        self.groups.on_recreated_topics(after, touched);
-        for (partition, leader_epoch) in self.leadership_changes(GROUP_METADATA_TOPIC, before, after) {
-            match leader_epoch {
-                Some(leader_epoch) => self.groups.elected(partition, leader_epoch),
-                None => self.groups.resigned(partition),
+        let tell = |topic_name: &str, elected: &dyn Fn(i32, i32), resigned: &dyn Fn(i32)| {
+            for (partition, leader_epoch) in self.leadership_changes(topic_name, before, after) {
+                leader_epoch.map_or_else(|| resigned(partition), |leader_epoch| elected(partition, leader_epoch));
             }
-        }
-        self.groups.on_metadata(after, touched);
-        for (partition, leader_epoch) in self.leadership_changes(TRANSACTION_STATE_TOPIC, before, after) {
-            match leader_epoch {
-                Some(leader_epoch) => self.transactions.elected(partition, leader_epoch),
-                None => self.transactions.resigned(partition),
-            }
-        }
-        self.transactions.on_metadata(after);
-        for (partition, leader_epoch) in self.leadership_changes(SHARE_STATE_TOPIC, before, after) {
-            match leader_epoch {
-                Some(leader_epoch) => self.share_states.elected(partition, leader_epoch),
-                None => self.share_states.resigned(partition),
-            }
-        }
-        self.share_states.on_metadata(after, touched);
+        };
+        let (groups, transactions, states) = (&self.groups, &self.transactions, &self.share_states);
+        groups.on_recreated_topics(after, touched);
+        tell(GROUP_METADATA_TOPIC, &|index, epoch| groups.elected(index, epoch), &|index| groups.resigned(index));
+        groups.on_metadata(after, touched);
+        tell(TRANSACTION_STATE_TOPIC, &|index, epoch| transactions.elected(index, epoch), &|index| {
+            transactions.resigned(index)
+        });
+        transactions.on_metadata(after);
+        tell(SHARE_STATE_TOPIC, &|index, epoch| states.elected(index, epoch), &|index| states.resigned(index));
+        states.on_metadata(after, touched);
     }
 
     /// The partitions of a topic that this broker leads no more, and those that it leads in another epoch now.

@@ -397,6 +397,45 @@ kafka_config! {
         /// Which way a group with members may change its protocol.
         group_consumer_migration_policy: MigrationPolicy = "group.consumer.migration.policy", "bidirectional", ANY, ReadOnly;
 
+        /// The maximum number of members in one streams group.
+        group_streams_max_size: i32 = "group.streams.max.size", "2147483647", at_least(1), ReadOnly;
+        /// How long the coordinator waits for the heartbeat of a streams group's member.
+        group_streams_session_timeout_ms: i32 = "group.streams.session.timeout.ms", "45000", at_least(1), ReadOnly;
+        /// The lowest value allowed for the group config `streams.session.timeout.ms`.
+        group_streams_min_session_timeout_ms: i32 = "group.streams.min.session.timeout.ms", "45000", at_least(1), ReadOnly;
+        /// The highest value allowed for the group config `streams.session.timeout.ms`.
+        group_streams_max_session_timeout_ms: i32 = "group.streams.max.session.timeout.ms", "60000", at_least(1), ReadOnly;
+        /// The heartbeat interval of a streams group's members.
+        group_streams_heartbeat_interval_ms: i32 = "group.streams.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// The lowest value allowed for the group config `streams.heartbeat.interval.ms`.
+        group_streams_min_heartbeat_interval_ms: i32 = "group.streams.min.heartbeat.interval.ms", "5000", at_least(1), ReadOnly;
+        /// The highest value allowed for the group config `streams.heartbeat.interval.ms`.
+        group_streams_max_heartbeat_interval_ms: i32 = "group.streams.max.heartbeat.interval.ms", "15000", at_least(1), ReadOnly;
+        /// The shortest time between two assignments of a streams group.
+        group_streams_assignment_interval_ms: i32 = "group.streams.assignment.interval.ms", "1000", at_least(0), ClusterWide;
+        /// The lowest value allowed for the group config `streams.assignment.interval.ms`.
+        group_streams_min_assignment_interval_ms: i32 = "group.streams.min.assignment.interval.ms", "0", at_least(0), ReadOnly;
+        /// The highest value allowed for the group config `streams.assignment.interval.ms`.
+        group_streams_max_assignment_interval_ms: i32 = "group.streams.max.assignment.interval.ms", "15000", at_least(0), ReadOnly;
+        /// How long an empty streams group waits for more members before its first assignment.
+        group_streams_initial_rebalance_delay_ms: i32 = "group.streams.initial.rebalance.delay.ms", "3000", at_least(0), ReadOnly;
+        /// The number of standby tasks for each task with state.
+        group_streams_num_standby_replicas: i32 = "group.streams.num.standby.replicas", "0", at_least(0), ReadOnly;
+        /// The highest value allowed for the group config `streams.num.standby.replicas`.
+        group_streams_max_standby_replicas: i32 = "group.streams.max.standby.replicas", "2", at_least(0), ReadOnly;
+        /// The maximum number of warm-up tasks.
+        group_streams_num_warmup_replicas: i32 = "group.streams.num.warmup.replicas", "2", at_least(0), ReadOnly;
+        /// The highest value allowed for the group config `streams.num.warmup.replicas`.
+        group_streams_max_warmup_replicas: i32 = "group.streams.max.warmup.replicas", "20", at_least(0), ReadOnly;
+        /// How often a member reports the offsets of its tasks.
+        group_streams_task_offset_interval_ms: i32 = "group.streams.task.offset.interval.ms", "60000", at_least(1), ReadOnly;
+        /// The lowest value allowed for the group config `streams.task.offset.interval.ms`.
+        group_streams_min_task_offset_interval_ms: i32 = "group.streams.min.task.offset.interval.ms", "15000", at_least(1), ReadOnly;
+        /// The lag, in records, up to which a member counts a task as caught up.
+        group_streams_acceptable_recovery_lag: i64 = "group.streams.acceptable.recovery.lag", "10000", at_least(0), ReadOnly;
+        /// The client tags that every member should have.
+        group_streams_rack_aware_assignment_tags: Vec<String> = "group.streams.rack.aware.assignment.tags", "", ANY, ReadOnly;
+
         /// The maximum number of members in one share group.
         group_share_max_size: i32 = "group.share.max.size", "200", at_least(1), ReadOnly;
         /// How long the coordinator waits for the heartbeat of a share group's member.

@@ -423,6 +423,7 @@ const FAMILIES: &[(&str, Effect)] = &[
         "group.share.",
         NoEffect("Kedge has one assignor for share groups, and stores their state in __share_group_state"),
     ),
+    ("group.streams.", NoEffect("Kedge has one assignor for streams groups, and cannot load Java plugins")),
     ("share.coordinator.", NoEffect("the share coordinator has no threads, timers or compression of its own")),
     ("share.fetch.purgatory.purge.interval.requests", PURGATORY),
     ("authorizer.zookeeper.connection.timeout.ms", NoEffect("the node waits for its ACLs without a timeout")),

@@ -321,6 +321,7 @@ fn dynamic_keys_are_apaches() {
                 "errors.deadletterqueue.topic.name.prefix",
                 "group.consumer.assignment.interval.ms",
                 "group.share.assignment.interval.ms",
+                "group.streams.assignment.interval.ms",
                 "max.decompressed.message.bytes",
             ]
             .contains(&spec.name) =>

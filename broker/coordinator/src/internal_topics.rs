@@ -82,11 +82,16 @@ pub fn shortage(config: &KafkaConfig, image: &Image, topic_name: &str) -> Option
     })
 }
 
+/// Java's `String.hashCode`, which runs over UTF-16 code units.
+pub(crate) fn java_hash(text: &str) -> i32 {
+    text.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)))
+}
+
 /// The partition of an internal topic that has a key.
 ///
-/// It is Kafka's `Utils.abs(key.hashCode) % partitions`; the hash runs over UTF-16 code units and abs(−2³¹) is 0.
+/// It is Kafka's `Utils.abs(key.hashCode) % partitions`, where abs(−2³¹) is 0.
 pub fn partition_of(key: &str, partitions_count: i32) -> i32 {
-    let hash = key.encode_utf16().fold(0i32, |hash, unit| hash.wrapping_mul(31).wrapping_add(i32::from(unit)));
+    let hash = java_hash(key);
     let positive = if hash == i32::MIN { 0 } else { hash.abs() };
     positive % partitions_count.max(1)
 }

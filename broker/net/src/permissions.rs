@@ -49,6 +49,10 @@ const PERMISSIONS: &[(ApiKey, &[Permission])] = &[
     (ApiKey::CONSUMER_GROUP_DESCRIBE, &[(Describe, Group), (Describe, Topic)]),
     (ApiKey::DELETE_GROUPS, &[(Delete, Group)]),
     (ApiKey::LIST_GROUPS, &[(Describe, Cluster), (Describe, Group)]),
+    // Streams groups.
+    (ApiKey::STREAMS_GROUP_HEARTBEAT, &[(Read, Group), (Describe, Topic), (Create, Cluster), (Create, Topic)]),
+    (ApiKey::STREAMS_GROUP_DESCRIBE, &[(Describe, Group), (Describe, Topic)]),
+    (ApiKey::STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE, &[(Read, Group)]),
     // Share groups.
     (ApiKey::SHARE_GROUP_HEARTBEAT, &[(Read, Group), (Describe, Topic)]),
     (ApiKey::SHARE_GROUP_DESCRIBE, &[(Describe, Group), (Describe, Topic)]),

@@ -45,6 +45,7 @@ const LISTING_APIS: &[ApiKey] = &[
     ApiKey::LIST_PARTITION_REASSIGNMENTS,
     ApiKey::LIST_TRANSACTIONS,
     ApiKey::SHARE_GROUP_DESCRIBE,
+    ApiKey::STREAMS_GROUP_DESCRIBE,
 ];
 
 /// Whether every request of this API waits for a turn.

@@ -286,8 +286,8 @@ mod tests {
              with a supported --release-version"
         );
         assert_eq!(
-            problem(&file(&[ours(), level("streams.version", 1)])),
-            "FILE: feature streams.version at level 1 is not supported; format the directory with --feature streams.version=0"
+            problem(&file(&[ours(), level("future.version", 1)])),
+            "FILE: feature future.version at level 1 is not supported; format the directory with --feature future.version=0"
         );
         assert!(decode(&file(&[ours(), level("kraft.version", 0)]), "FILE").is_ok());
         let topic = MetadataRecord::Topic(Default::default());

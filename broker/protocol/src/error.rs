@@ -198,6 +198,7 @@ error_codes! {
     VOTER_NOT_FOUND = 127, "this voter is not in the voter set";
     INVALID_REGULAR_EXPRESSION = 128, "the regular expression is not valid";
     REBOOTSTRAP_REQUIRED = 129, "the client must start again from its bootstrap servers";
+    STREAMS_INVALID_TOPOLOGY = 130, "the topology is not valid";
     SHARE_SESSION_LIMIT_REACHED = 133, "the broker has no room for another share session";
     CONTROLLER_ID_NOT_REGISTERED = 136, "no controller with this ID is registered";
 }
@@ -209,7 +210,7 @@ mod tests {
     #[test]
     fn codes_are_dense_and_named_once() {
         let codes: Vec<i16> = ErrorCode::ALL.iter().map(|code| code.0).collect();
-        assert_eq!(codes, (-1..=129).chain([133, 136]).collect::<Vec<i16>>());
+        assert_eq!(codes, (-1..=130).chain([133, 136]).collect::<Vec<i16>>());
         let mut names: Vec<&str> = ErrorCode::ALL.iter().map(|code| code.name()).collect();
         names.sort_unstable();
         names.dedup();

@@ -29,7 +29,7 @@ pub mod wire;
 
 pub use api::{ApiInfo, ApiKey};
 pub use error::ErrorCode;
-pub use generated::{messages, principal, private_messages, share_records, transaction_records};
+pub use generated::{messages, principal, private_messages, share_records, streams_records, transaction_records};
 pub use metadata_records::MetadataRecord;
 pub use monotonic::{AtomicMonotonicTime, MonotonicTime};
 pub use uuid::Uuid;

@@ -21,11 +21,12 @@ pub(super) const VERIFICATION: &str = "transaction.partition.verification.enable
 pub(super) const UNCLEAN_LEADER_ELECTION: &str = "unclean.leader.election.enable";
 
 /// The dynamic broker configs that other parts than the logs read from the image.
-const LOOKED_UP: [&str; 7] = [
+const LOOKED_UP: [&str; 8] = [
     "errors.deadletterqueue.auto.create.topics.enable",
     "errors.deadletterqueue.topic.name.prefix",
     "group.consumer.assignment.interval.ms",
     "group.share.assignment.interval.ms",
+    "group.streams.assignment.interval.ms",
     "min.insync.replicas",
     UNCLEAN_LEADER_ELECTION,
     VERIFICATION,

@@ -74,7 +74,12 @@ struct Fetch<'a> {
     woken: Arc<Notify>,
     /// Whether it joins the queue of a partition that has nothing.
     may_wait: bool,
+    arrived_at: Instant,
+    /// Until when it waits for a partition whose state is being verified, even beyond the request's own limit. A member that fetches
+    /// rarely finds the lease expired every time, and would otherwise never get a record.
+    patient_until: Instant,
     is_loading: bool,
+    is_verifying: bool,
     has_records: bool,
     fetched: Fetched,
 }
@@ -96,7 +101,10 @@ impl SharePartitions {
         (params, settings): (FetchParams, &GroupSettings),
         admit: impl FnMut(TopicIdPartition) -> Result<(), ErrorCode>,
     ) -> Fetched {
-        let deadline = Instant::now() + params.max_wait;
+        let arrived_at = Instant::now();
+        let deadline = arrived_at + params.max_wait;
+        let patient_until =
+            arrived_at + Duration::from_millis(self.config.share_coordinator_write_timeout_ms.max(0) as u64);
         let (mut fetched, mut targets) = (Fetched::default(), Vec::new());
         for (id, served) in session.targets(self, admit) {
             let place = fetched.partitions.len();
@@ -110,7 +118,7 @@ impl SharePartitions {
         targets.rotate_left(first);
         let FetchParams { records_max, batch_size, is_exact, .. } = params;
         let demand = Demand { member_id: session.member_id.clone(), records_max, batch_size, is_exact };
-        let (woken, may_wait, is_loading, has_records) = Default::default();
+        let (woken, may_wait, is_loading, is_verifying, has_records) = Default::default();
         let remaining_bytes = params.max_bytes;
         let mut fetch = Fetch {
             context,
@@ -121,7 +129,10 @@ impl SharePartitions {
             remaining_bytes,
             woken,
             may_wait,
+            arrived_at,
+            patient_until,
             is_loading,
+            is_verifying,
             has_records,
             fetched,
         };
@@ -130,6 +141,7 @@ impl SharePartitions {
         }
         loop {
             fetch.look();
+            let deadline = if fetch.is_verifying { deadline.max(patient_until) } else { deadline };
             if fetch.is_answered() || (params.min_bytes == 0 && !fetch.is_loading) || Instant::now() >= deadline {
                 return std::mem::take(&mut fetch.fetched);
             }
@@ -169,7 +181,7 @@ impl Fetch<'_> {
 
     /// Tries each partition once, until the request has enough.
     fn look(&mut self) {
-        self.is_loading = false;
+        (self.is_loading, self.is_verifying) = (false, false);
         for index in 0..self.targets.len() {
             if self.demand.records_max <= 0 || self.remaining_bytes == 0 || self.fetched.throttle_time_ms > 0 {
                 break;
@@ -180,16 +192,19 @@ impl Fetch<'_> {
                 served.close(ErrorCode::NOT_LEADER_OR_FOLLOWER);
             }
             self.fetched.partitions[place].1 = result;
+            // The partition whose turn it is would lose it to any that has a lease.
+            if index == 0 && self.is_verifying && Instant::now() < self.patient_until {
+                break;
+            }
         }
     }
 
     /// Where the log has to be read. None if the partition has nothing now.
     fn next_offset(&mut self, served: &Served) -> Result<Option<i64>, ErrorCode> {
         let mut inner = served.inner.lock();
-        let is_verified = !inner.needs_verifying;
-        let offset = match &mut inner.phase {
+        let mut offset = match &mut inner.phase {
             Phase::Closed(error) => return Err(*error),
-            Phase::Serving(partition) if is_verified => {
+            Phase::Serving(partition) => {
                 let readable = served.log.readable(self.settings.read_committed);
                 if partition.start_offset() < readable.start {
                     partition.skip(partition.start_offset()..readable.start);
@@ -197,11 +212,17 @@ impl Fetch<'_> {
                 }
                 partition.next_offset(&self.settings.limits).filter(|offset| *offset < readable.end)
             }
-            Phase::Loading | Phase::Serving(_) => {
+            Phase::Loading => {
                 self.is_loading = true;
                 None
             }
         };
+        if offset.is_some() && !inner.has_lease_for(self.arrived_at) {
+            inner.needs_verifying = true;
+            served.has_work.notify_one();
+        }
+        self.is_loading |= inner.needs_verifying;
+        self.is_verifying |= offset.take_if(|_| inner.needs_verifying).is_some();
         if offset.is_none() && self.may_wait {
             served.enqueue(&mut inner, &self.woken);
         }

@@ -10,19 +10,26 @@
 //! An operator can replace or delete the state while it is loaded here, as when a dead member's connection is still open. The group is empty
 //! then. So whenever a session adds a loaded partition, nothing is handed out until the task has compared its state with the stored one.
 //!
+//! A leader may not know yet that it has a successor, and would hand out records whose acceptance the successor has confirmed. So a fetch
+//! gets records only if it arrived less than a [`LEASE`] after the beginning of a write that the share coordinator has accepted. If there
+//! is none, the comparison is made first, which is a write too. A successor fences such writes when it loads the state, and confirms
+//! nothing for one lease after that. A fetch that is sent after a confirmation therefore gets nothing from a former leader. This needs
+//! clocks that run at about the same rate. Apache Kafka has no lease.
+//!
 //! Fetches that find nothing wait in a queue, and only the first is woken. Each wakes the next as it leaves, if records are left.
 
 use std::{collections::VecDeque, ops::Deref, sync::Arc, time::Duration};
 
 use kedge_config_schema::group_configs::OffsetReset;
-use kedge_coordinator::share_state::{Call, ShareKey, is_temporary};
+use kedge_coordinator::share_state::{Call, Found, ShareKey, is_temporary};
+use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{LedLog, LogWatch};
 use kedge_share_partition::{AcknowledgeError, Acknowledgement, Limits, MemberId, SharePartition, StoredState};
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, oneshot},
-    time::{sleep, timeout_at},
+    time::{Instant, sleep, sleep_until, timeout_at},
 };
 use tracing::{info, warn};
 
@@ -30,6 +37,8 @@ use crate::{GroupSettings, SharePartitions};
 
 /// The pause after a failed load or write.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
+/// See the module.
+const LEASE: Duration = Duration::from_millis(500);
 const NOT_LEADER: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
 /// Why acknowledgements were not stored.
@@ -67,14 +76,24 @@ pub(crate) enum Phase {
 
 pub(crate) struct Inner {
     pub(crate) phase: Phase,
-    /// A session has added the partition since its state was last compared with the stored one.
+    /// The state has to be compared with the stored one before anything is handed out.
     pub(crate) needs_verifying: bool,
+    /// A fetch that arrived before this time may get records.
+    lease_end: Instant,
+    /// No acknowledgement is confirmed while a former leader may have a lease.
+    former_lease_end: Instant,
     /// The sessions that have this partition.
     users_count: usize,
     /// The fetches that wait for records.
     waiting: VecDeque<Arc<Notify>>,
     /// The acknowledgements that wait for the next write.
     confirmations: Vec<oneshot::Sender<Result<(), ErrorCode>>>,
+}
+
+impl Inner {
+    pub(crate) fn has_lease_for(&self, arrived_at: Instant) -> bool {
+        arrived_at < self.lease_end || has_bug(PlantedBug::FormerLeaderDelivers)
+    }
 }
 
 pub(crate) struct Served {
@@ -120,6 +139,8 @@ impl Served {
             let inner = Mutex::new(Inner {
                 phase: Phase::Loading,
                 needs_verifying: false,
+                lease_end: Instant::now(),
+                former_lease_end: Instant::now(),
                 users_count: 0,
                 waiting,
                 confirmations,
@@ -222,15 +243,19 @@ impl Served {
                 Phase::Closed(error) => return Err(Failure::Other(*error)),
             };
             let must_wait = partition.acknowledge(member_id, &acknowledgements, limits, self.owner.now_ms())?;
-            let (sender, receiver) = must_wait.then(oneshot::channel).unzip();
+            let (sender, receiver) =
+                (must_wait && !has_bug(PlantedBug::AcceptanceIsNotWaitedFor)).then(oneshot::channel).unzip();
             inner.confirmations.extend(sender);
             self.has_work.notify_one();
-            Ok(receiver)
+            Ok(receiver.zip(Some(inner.former_lease_end)))
         };
         let begun = begin();
         async move {
-            if let Some(confirmation) = begun? {
+            if let Some((confirmation, former_lease_end)) = begun? {
                 confirmation.await.unwrap_or(Err(NOT_LEADER))?;
+                if Instant::now() < former_lease_end {
+                    sleep_until(former_lease_end).await;
+                }
             }
             for Acknowledgement { offsets, kind } in acknowledgements {
                 self.owner.metrics.acknowledgements[kind as usize].add((offsets.end - offsets.start) as u64);
@@ -262,7 +287,7 @@ impl Served {
 
     /// Loads the state, and returns its epoch and start offset. The error is one that a client's fetch understands.
     async fn load(&self) -> Result<(i32, i64), ErrorCode> {
-        let (state_epoch, stored) = loop {
+        let (state_epoch, mut stored) = loop {
             let error = match self.read_state().await {
                 Ok(loaded) => break loaded,
                 Err(ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::FENCED_STATE_EPOCH) => NOT_LEADER,
@@ -285,14 +310,20 @@ impl Served {
         if let Phase::Closed(error) = inner.phase {
             return Err(error);
         }
+        if has_bug(PlantedBug::LoadSkipsRecordsInFlight) {
+            stored = StoredState::starting_at(stored.batches.last().map_or(stored.start_offset, |it| it.offsets.end));
+        }
+        if self.log.leader_epoch() > 0 {
+            inner.former_lease_end = Instant::now() + LEASE;
+        }
         inner.phase = Phase::Serving(SharePartition::load(&stored));
         inner.waiting.drain(..).for_each(|fetch| fetch.notify_one());
         Ok((state_epoch, stored.start_offset))
     }
 
     async fn read_state(&self) -> Result<(i32, StoredState), ErrorCode> {
-        let (states, leader_epoch) = (&self.owner.states, self.log.leader_epoch());
-        let found = states.ask(&self.key, &Call::Read { leader_epoch }).await?;
+        let leader_epoch = self.log.leader_epoch();
+        let found = self.ask_as_leader(&Call::Read { leader_epoch }).await?;
         if found.stored.start_offset >= 0 {
             return Ok((found.state_epoch, found.stored));
         }
@@ -304,7 +335,7 @@ impl Served {
             }
         };
         let (state_epoch, update) = (found.state_epoch, StoredState::starting_at(start_offset));
-        states.ask(&self.key, &Call::Write { state_epoch, leader_epoch, update: update.clone() }).await?;
+        self.ask_as_leader(&Call::Write { state_epoch, leader_epoch, update: update.clone() }).await?;
         info!(share_partition = %self.key, start_offset, "a share group begins to read a partition");
         Ok((state_epoch, update))
     }
@@ -320,7 +351,9 @@ impl Served {
                 let Inner { phase: Phase::Serving(partition), confirmations, .. } = &mut *self.inner.lock() else {
                     break;
                 };
-                let expired_count = partition.expire(self.owner.now_ms(), &settings.limits);
+                let early_ms =
+                    if has_bug(PlantedBug::LocksExpireEarly) { settings.limits.lock_duration_ms.into() } else { 0 };
+                let expired_count = partition.expire(self.owner.now_ms() + early_ms, &settings.limits);
                 self.owner.metrics.expired_locks.add(expired_count as u64);
                 let write = partition.has_news().then(|| (partition.begin_write(), std::mem::take(confirmations)));
                 (write, partition.deadline_ms())
@@ -337,7 +370,7 @@ impl Served {
             };
             let start_offset = update.start_offset;
             let call = Call::Write { state_epoch, leader_epoch: self.log.leader_epoch(), update };
-            let result = self.owner.states.ask(&self.key, &call).await.map(drop);
+            let result = self.ask_as_leader(&call).await.map(drop);
             // INVALID_REQUEST says that the state was deleted.
             if let Err(ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::FENCED_STATE_EPOCH | ErrorCode::INVALID_REQUEST) =
                 result
@@ -358,13 +391,25 @@ impl Served {
         NOT_LEADER
     }
 
-    /// Whether the stored state is no longer the one that was loaded. If that cannot be found out, the need to verify it remains.
+    /// Makes a call that the share coordinator fences by the leader epoch. Its success renews the lease.
+    async fn ask_as_leader(&self, call: &Call) -> Result<Found, ErrorCode> {
+        let began = Instant::now();
+        let found = self.owner.states.ask(&self.key, call).await?;
+        self.inner.lock().lease_end = began + LEASE;
+        Ok(found)
+    }
+
+    /// Whether the stored state is no longer the one that was loaded, or has another leader. If that cannot be found out, the need to verify it remains.
     ///
     /// A group that was deleted and created again can have the same state epoch, but its start offset is not that far yet.
     async fn is_replaced(&self, state_epoch: i32, stored_start: i64) -> bool {
-        let Ok(found) = self.owner.states.ask(&self.key, &Call::Summarize).await else {
-            sleep(RETRY_PAUSE).await;
-            return false;
+        let found = match self.ask_as_leader(&Call::Read { leader_epoch: self.log.leader_epoch() }).await {
+            Ok(found) => found,
+            Err(ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::INVALID_REQUEST) => return true,
+            Err(_) => {
+                sleep(RETRY_PAUSE).await;
+                return !self.is_leader_in_metadata();
+            }
         };
         if found.state_epoch != state_epoch || found.stored.start_offset < stored_start {
             return true;

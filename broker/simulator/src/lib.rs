@@ -10,6 +10,7 @@
 mod broker;
 mod client;
 mod cluster;
+mod deliveries;
 mod failing_disk;
 mod faults;
 mod groups;
@@ -20,6 +21,7 @@ mod pipelining;
 mod plan;
 mod planted;
 mod process;
+mod queue;
 mod quorum;
 mod retained;
 mod site;

@@ -24,6 +24,7 @@ pub(crate) struct Oracle {
     partitions: BTreeMap<Place, History>,
     readers: BTreeMap<(&'static str, Place), Reader>,
     groups: BTreeMap<String, Commits>,
+    pub(crate) deliveries: crate::deliveries::Deliveries,
     pub(crate) ledger: crate::ledger::Ledger,
     pub(crate) retained: crate::retained::Retained,
 }

@@ -76,6 +76,35 @@ fn eligible_leader_replicas_cost_no_acknowledged_record() {
     }
 }
 
+fn with_share_group() -> How {
+    How { has_kafka_4: true, has_share_group: true, ..How::default() }
+}
+
+#[test]
+fn a_share_group_gets_every_record_until_it_is_accepted() {
+    let how = with_share_group();
+    let kinds = [
+        How { has_partitions: true, ..how },
+        How { has_disk_faults: true, ..how },
+        How { has_file_faults: true, ..how },
+        How { has_data_loss: true, ..how },
+        How { has_moves: true, ..how },
+    ];
+    all_seeds_pass(how, 0..seed_count(2, SEEDS / 2), &["an acknowledgement for"]);
+    for how in kinds {
+        all_seeds_pass(how, 0..seed_count(1, SEEDS / 4), &[]);
+    }
+}
+
+#[test]
+fn bugs_in_share_partitions_are_found() {
+    is_found_in(with_share_group(), PlantedBug::AcceptanceIsNotWaitedFor, "after its acceptance", 0);
+    is_found_in(with_share_group(), PlantedBug::LocksExpireEarly, "is locked twice", 0);
+    is_found_in(with_share_group(), PlantedBug::LoadSkipsRecordsInFlight, "is not delivered", 0);
+    let how = How { has_partitions: true, ..with_share_group() };
+    is_found_in(how, PlantedBug::FormerLeaderDelivers, "is delivered after its acceptance", 0);
+}
+
 #[test]
 fn pipelined_requests_keep_their_order_and_are_written_once() {
     let waypoints = ["has idempotent-pipelined", "fails behind a failed batch", "truncated", "dropped a duplicate"];

@@ -8,6 +8,7 @@ mod disks;
 mod durability;
 mod how;
 mod old_offsets;
+mod share_group;
 mod supervisor;
 mod waits;
 
@@ -258,6 +259,9 @@ impl World {
             BROKERS.into_iter().for_each(|broker_id| self.start(broker_id));
             self.run_until("does not recover", World::is_at_rest)?;
         }
+        if self.how.has_share_group {
+            self.check_share_group()?;
+        }
         self.check_logs()?;
         self.check_transactions()?;
         self.check_groups()?;
@@ -275,6 +279,9 @@ impl World {
             self.client("admin", |client, witness| load::create(client, witness, topic, None));
         }
         self.run_until("no topics", |world| world.witness.is_idle())?;
+        if self.how.has_share_group {
+            self.begin_share_group()?;
+        }
         self.begin_load();
         Ok(())
     }

@@ -1,7 +1,8 @@
 //! `kedge groups`: Kafka 3.9's `kafka-consumer-groups.sh`: list, describe, delete, and reset or delete the offsets of a
-//! group. With `--share`, it is Kafka 4.4's `kafka-share-groups.sh`.
+//! group. With `--share`, it is Kafka 4.4's `kafka-share-groups.sh`, and with `--streams` its `kafka-streams-groups.sh`.
 //!
-//! As there, what a broker refuses is told on standard output and the exit code stays 0; only wrong flags end with 1. Unlike there,
+//! As there, what a broker refuses is told on standard output and the exit code stays 0; only wrong flags end with 1. With `--streams`,
+//! every failure does. Unlike there,
 //! rows stand in the order of topic and partition, and each on a line of its own (3.9 prints those of --reset-offsets and
 //! --delete-offsets on one).
 
@@ -32,6 +33,8 @@ pub(crate) mod list;
 mod list_offsets;
 mod reset;
 mod share;
+mod streams;
+mod table;
 mod times;
 
 const TOOL: &str = "groups";
@@ -55,7 +58,10 @@ pub struct GroupsArgs {
     /// Acts on share groups instead of consumer groups.
     #[arg(long)]
     share: bool,
-    /// Lists the consumer groups.
+    /// Acts on streams groups instead of consumer groups.
+    #[arg(long, conflicts_with_all = ["share", "group_type"])]
+    streams: bool,
+    /// Lists the groups.
     #[arg(long)]
     list: bool,
     /// Shows the offsets and lag of a group. Add --members or --state for other details.
@@ -77,11 +83,21 @@ pub struct GroupsArgs {
     #[arg(long)]
     all_groups: bool,
     /// Topic whose offsets are reset or deleted. Use TOPIC:0,1 to select partitions. Can be repeated.
-    #[arg(long, value_name = "TOPIC", allow_hyphen_values = true)]
+    #[arg(long, visible_alias = "input-topic", value_name = "TOPIC", allow_hyphen_values = true)]
     topic: Vec<String>,
-    /// Resets the offsets of all topics for which the group has committed offsets.
-    #[arg(long)]
+    /// Resets the offsets of all topics for which the group has committed offsets. With --streams, it leaves out the repartition topics,
+    /// and also applies to --delete-offsets.
+    #[arg(long, visible_alias = "all-input-topics")]
     all_topics: bool,
+    /// With --streams, deletes the group's changelog and repartition topics after --delete or --reset-offsets --execute.
+    #[arg(long, requires = "streams", conflicts_with_all = ["list", "describe", "delete_offsets"])]
+    delete_all_internal_topics: bool,
+    /// Like --delete-all-internal-topics, but for this topic only. Can be repeated.
+    #[arg(long, value_name = "TOPIC", requires = "streams", conflicts_with_all = ["list", "describe", "delete_offsets", "all_groups"])]
+    delete_internal_topic: Vec<String>,
+    /// With --streams and --describe, shows the topics of each subtopology.
+    #[arg(long, requires_all = ["streams", "describe"], conflicts_with_all = ["members", "offsets", "state"])]
+    topology: bool,
     /// With --describe, shows the members of the group.
     #[arg(long)]
     members: bool,
@@ -165,10 +181,16 @@ pub fn run(args: &GroupsArgs, out: &mut impl Write) -> Result<(), ToolError> {
             Action::Delete => delete(args, &mut client).await,
             Action::Reset(goal) => reset::run(args, goal, &mut client).await,
             Action::DeleteOffsets(topics) if args.share => share::delete_offsets(args, topics, &mut client).await,
+            Action::DeleteOffsets(_) if args.streams && args.all_topics => {
+                let group = streams::existing(&mut client, &args.group[0]).await?;
+                let partitions = streams::input_offsets(&mut client, &group).await?.into_keys();
+                let topics = partitions.map(|(topic, number)| (topic, Some(vec![number])));
+                delete_offsets::run(args, topics.collect(), &mut client).await
+            }
             Action::DeleteOffsets(topics) => delete_offsets::run(args, topics, &mut client).await,
         }
     });
-    let text = done
+    let text = if args.streams { Ok(done?) } else { done }
         .unwrap_or_else(|error| format!("\nError: Executing {} group command failed due to {error}\n", args.kind()));
     Ok(out.write_all(text.as_bytes())?)
 }
@@ -176,12 +198,16 @@ pub fn run(args: &GroupsArgs, out: &mut impl Write) -> Result<(), ToolError> {
 impl GroupsArgs {
     /// What the groups are called in messages.
     fn kind(&self) -> &'static str {
-        if self.share { "share" } else { "consumer" }
+        self.protocol_types()[0]
     }
 
     /// The protocol types of the groups. As in Apache Kafka, a group that has only offsets, and so no type, is a consumer group.
     fn protocol_types(&self) -> &'static [&'static str] {
-        if self.share { &["share"] } else { &["consumer", ""] }
+        match () {
+            () if self.share => &["share"],
+            () if self.streams => &["streams"],
+            () => &["consumer", ""],
+        }
     }
 
     fn action(&self) -> Result<Action, ToolError> {
@@ -206,7 +232,7 @@ impl GroupsArgs {
         if let Some(text) = conflict {
             return Err(usage(TOOL, text));
         }
-        if self.delete_offsets && (!group.1 || self.topic.is_empty()) {
+        if self.delete_offsets && (!group.1 || (self.topic.is_empty() && !(self.streams && self.all_topics))) {
             return Err(usage(TOOL, "Option [delete-offsets] takes the following options: [group], [all-groups]"));
         }
         if !self.list && !group.1 && !self.all_groups {
@@ -221,7 +247,10 @@ impl GroupsArgs {
         }
         match () {
             () if self.list => {
-                let columns = Columns::asked(self.group_type.as_deref(), self.state.as_deref());
+                let columns = match self.streams {
+                    true => Columns::of_streams(self.state.as_deref()),
+                    false => Columns::asked(self.group_type.as_deref(), self.state.as_deref()),
+                };
                 columns.map(Action::List).map_err(|error| usage(TOOL, error))
             }
             () if self.delete => Ok(Action::Delete),
@@ -321,6 +350,10 @@ async fn describe(args: &GroupsArgs, shown: Shown, client: &mut AdminClient) -> 
             text.push_str(&share::describe(client, group, shown, args.verbose).await?);
             continue;
         }
+        if args.streams {
+            text.push_str(&streams::describe(client, group, shown, args).await?);
+            continue;
+        }
         let view = view(client, group, shown).await?;
         if let Some(warning) = view.warning() {
             eprintln!("{warning}");
@@ -399,28 +432,48 @@ fn is_coordinator_elsewhere(error_code: i16) -> bool {
 
 /// Every offset that a group has committed.
 async fn committed(client: &mut AdminClient, group: &str) -> Result<Offsets, ToolError> {
+    Ok(committed_with_epochs(client, group)
+        .await?
+        .into_iter()
+        .map(|(partition, (offset, _))| (partition, offset))
+        .collect())
+}
+
+/// The same with their leader epochs.
+async fn committed_with_epochs(
+    client: &mut AdminClient,
+    group: &str,
+) -> Result<BTreeMap<TopicPartition, (i64, i32)>, ToolError> {
     let make = |_| OffsetFetchRequest { group_id: group.to_owned(), topics: None, ..Default::default() };
     let is_stale = |answer: &kedge_protocol::messages::OffsetFetchResponse| is_coordinator_elsewhere(answer.error_code);
     // Version 8 and later ask for several groups at once.
     let answer = client.call(Target::CoordinatorOf(group), 7, make, is_stale).await?;
     check(answer.error_code, None)?;
-    let mut offsets = Offsets::new();
+    let mut offsets = BTreeMap::new();
     for topic in answer.topics {
         for partition in topic.partitions.into_iter().filter(|partition| partition.committed_offset >= 0) {
-            offsets.insert((topic.name.clone(), partition.partition_index), partition.committed_offset);
+            offsets.insert(
+                (topic.name.clone(), partition.partition_index),
+                (partition.committed_offset, partition.committed_leader_epoch),
+            );
         }
     }
     Ok(offsets)
 }
 
 async fn delete(args: &GroupsArgs, client: &mut AdminClient) -> Result<String, ToolError> {
-    let (mut deleted, mut failed) = (Vec::new(), String::new());
+    let (mut deleted, mut failed, mut topics_text) = (Vec::new(), String::new(), String::new());
     for group in args.groups(client).await? {
         // The request would delete a group of any kind.
-        if args.share && share::described(client, &group).await?.is_none() {
-            failed.push_str(&format!("* Group '{group}' could not be deleted due to: it is not a share group\n"));
+        let of_streams = if args.streams { streams::described(client, &group).await? } else { None };
+        if (args.streams && of_streams.is_none()) || (args.share && share::described(client, &group).await?.is_none()) {
+            failed.push_str(&format!(
+                "* Group '{group}' could not be deleted due to: it is not a {} group\n",
+                args.kind()
+            ));
             continue;
         }
+        let doomed = of_streams.map_or(Ok(Vec::new()), |group| streams::doomed_topics(args, &group))?;
         let make = |_| DeleteGroupsRequest { groups_names: vec![group.clone()] };
         let is_stale = |answer: &kedge_protocol::messages::DeleteGroupsResponse| {
             answer.results.iter().any(|result| is_coordinator_elsewhere(result.error_code))
@@ -428,19 +481,23 @@ async fn delete(args: &GroupsArgs, client: &mut AdminClient) -> Result<String, T
         let answer = client.call(Target::CoordinatorOf(&group), ANY_VERSION, make, is_stale).await?;
         let code = answer.results.first().map_or(ErrorCode::UNKNOWN_SERVER_ERROR.0, |result| result.error_code);
         match ErrorCode(code) {
-            ErrorCode::NONE => deleted.push(group),
+            ErrorCode::NONE => {
+                topics_text += &streams::delete_internal_topics(client, doomed).await?;
+                deleted.push(group);
+            }
             _ => failed.push_str(&format!("* Group '{group}' could not be deleted due to: {}\n", refusal(code, None))),
         }
     }
     let (deleted, kind) = (deleted.join(", "), args.kind());
     if failed.is_empty() {
-        return Ok(format!("Deletion of requested {kind} groups ('{deleted}') was successful.\n"));
+        return Ok(format!("Deletion of requested {kind} groups ('{deleted}') was successful.\n{topics_text}"));
     }
     let others = match deleted.is_empty() {
         true => String::new(),
         false => format!("\nThese {kind} groups were deleted successfully: '{deleted}'\n"),
     };
-    Ok(format!("\nError: Deletion of some {kind} groups failed:\n{failed}{others}"))
+    let text = format!("Deletion of some {kind} groups failed:\n{failed}{others}{topics_text}");
+    if args.streams { Err(ToolError(text.trim_end().to_owned())) } else { Ok(format!("\nError: {text}")) }
 }
 
 #[cfg(test)]

@@ -411,6 +411,14 @@ async fn alter(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) -
 
 async fn delete(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) -> Result<(), ToolError> {
     let topics = args.topics(&client.metadata(None).await?.topics)?;
+    delete_topics(client, &topics).await?;
+    if args.zookeeper.is_some() {
+        text.extend(topics.iter().map(|topic| zookeeper::deleted(topic)));
+    }
+    Ok(())
+}
+
+pub(crate) async fn delete_topics(client: &mut AdminClient, topics: &[String]) -> Result<(), ToolError> {
     if topics.is_empty() {
         return Ok(());
     }
@@ -419,7 +427,7 @@ async fn delete(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) 
         // Version 6 knows topics by id as well.
         let (by_state, by_name) = match version >= 6 {
             true => (topics.iter().map(named).collect(), Vec::new()),
-            false => (Vec::new(), topics.clone()),
+            false => (Vec::new(), topics.to_vec()),
         };
         DeleteTopicsRequest { topics: by_state, topic_names: by_name, timeout_ms: CHANGE_TIMEOUT_MS }
     };
@@ -427,11 +435,7 @@ async fn delete(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) 
         answer.responses.iter().any(|topic| is_not_controller(topic.error_code))
     };
     let answer = client.call(Target::Controller, ANY_VERSION, make, is_stale).await?;
-    answer.responses.into_iter().try_for_each(|result| check(result.error_code, result.error_message))?;
-    if args.zookeeper.is_some() {
-        text.extend(topics.iter().map(|topic| zookeeper::deleted(topic)));
-    }
-    Ok(())
+    answer.responses.into_iter().try_for_each(|result| check(result.error_code, result.error_message))
 }
 
 async fn describe(args: &TopicsArgs, client: &mut AdminClient, text: &mut String) -> Result<(), ToolError> {

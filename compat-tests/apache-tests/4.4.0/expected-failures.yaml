@@ -201,25 +201,6 @@
     "NOT_RUNNING":
       - LogDirFailureTest#testLogDirNotificationTimeout
 
-- kind: limit
-  reason: The test also expects the APIs or features of streams groups, besides checking others.
-  fails_with:
-    "expected: <6> but was: <5>":
-      - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis
-      - ApiVersionsRequestTest#testApiVersionsRequestMetadataClusterCheckPass
-      - ApiVersionsRequestTest#testApiVersionsRequestThroughControllerListener
-      - ApiVersionsRequestTest#testApiVersionsRequest
-    "API keys in ApiVersionsResponse must match":
-      - ApiVersionsRequestTest#testApiVersionsRequestValidationV0ThroughControllerListener
-      - ApiVersionsRequestTest#testApiVersionsRequestValidationV0
-      - SaslApiVersionsRequestTest#testApiVersionsRequestBeforeSaslHandshakeRequest
-      - SaslApiVersionsRequestTest#testApiVersionsRequestWithUnsupportedVersion
-    "EOFException":
-      - AuthorizerIntegrationTest#testAuthorizationWithTopicExisting
-      - AuthorizerIntegrationTest#testAuthorizationWithTopicNotExisting
-    "expected: <true> but was: <false>":
-      - FeatureCommandTest#testDowngradeWithReleaseVersion
-
 - kind: jvm
   reason: The test changes loggers that it has created in its own JVM. Kedge has only the loggers that it lists.
   fails_with:
@@ -355,39 +336,3 @@
     - TransactionsTest#testBumpTransactionalEpochWithTV2Disabled
     - TransactionsTest#testBumpTransactionalEpochWithTV2Enabled
 
-- kind: not-run
-  reason: The test needs streams groups.
-  tests:
-    - AuthorizerIntegrationTest#testStreamsGroupDescribeWithGroupDescribeAndTopicDescribeAcl
-    - AuthorizerIntegrationTest#testStreamsGroupDescribeWithOperationAll
-    - AuthorizerIntegrationTest#testStreamsGroupDescribeWithoutGroupDescribeAcl
-    - AuthorizerIntegrationTest#testStreamsGroupDescribeWithoutGroupDescribeOrTopicDescribeAcl
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithGroupReadAndTopicDescribeAcl
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithInternalTopicCreateAcl
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithOperationAll
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutGroupReadAcl
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutGroupReadOrTopicDescribeAcl
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutInternalTopicCreateAcl
-    - AuthorizerIntegrationTest#testStreamsGroupHeartbeatWithoutTopicDescribeAcl
-    - ConfigCommandIntegrationTest#testAlterStreamsGroupHeartbeatInterval
-    - ConfigCommandIntegrationTest#testAlterStreamsGroupNumOfStandbyReplicas
-    - ConfigCommandIntegrationTest#testAlterStreamsGroupNumWarmupReplicas
-    - ConfigCommandIntegrationTest#testAlterStreamsGroupSessionTimeout
-    - ConfigCommandIntegrationTest#testAlterStreamsGroupTaskOffsetInterval
-    - ConfigCommandIntegrationTest#testDescribeStreamsGroupConfigs
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupDeleted
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupMemberJoiningAndLeaving
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleStreamsGroup
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroup
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroupAndTombstoneRemoved
-    - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithStreamsGroupMemberLeavingAndRejoining
-    - GroupCoordinatorIntegrationTest#testRecreatingConsumerOffsetsTopicWithStreamsGroup
-    - PlaintextAdminIntegrationTest#testAlterStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testDeleteStreamsGroupOffsets
-    - PlaintextAdminIntegrationTest#testDeleteStreamsGroups
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroups
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsForStatelessTopology
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsNotReady
-    - PlaintextAdminIntegrationTest#testDescribeStreamsGroupsWithTopologyDescription
-    - PlaintextAdminIntegrationTest#testListGroups
-    - PlaintextAdminIntegrationTest#testListStreamsGroupOffsets

@@ -182,10 +182,9 @@ pub fn create_on_apache_kafka(site: &TestSite, configs: Vec<KafkaConfig>) -> Vec
     })
 }
 
-/// Formats a node with Apache Kafka 4.4, at its default levels except those of share and streams groups.
+/// Formats a node with Apache Kafka 4.4, at its default levels.
 pub fn format_on_apache_kafka(site: &TestSite, config: &KafkaConfig, flags: &str) {
     let file = config.write().unwrap();
-    let features = "--feature share.version=0 --feature streams.version=0";
-    let line = format!("format -t {TEST_CLUSTER_ID} -c {} {flags} {features}", file.display());
+    let line = format!("format -t {TEST_CLUSTER_ID} -c {} {flags}", file.display());
     JavaTool::storage(site).of_version(ClassPath::Kafka4_4_0).args(line.split(' ')).run().unwrap().success().unwrap();
 }

@@ -55,6 +55,7 @@ pub mod shares;
 pub mod status;
 pub mod streams;
 pub mod stretch;
+pub mod tally;
 pub mod tools;
 pub mod topics;
 pub mod wire;

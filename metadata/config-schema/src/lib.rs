@@ -235,6 +235,7 @@ const BROKER_CONFIGS: &[ConfigKey] = &[
     key("follower.replication.throttled.rate", Long, MAX_LONG, AtLeast(0), &[]),
     key("group.consumer.assignment.interval.ms", Int, "1000", AtLeast(0), &[]),
     key("group.share.assignment.interval.ms", Int, "1000", AtLeast(0), &[]),
+    key("group.streams.assignment.interval.ms", Int, "1000", AtLeast(0), &[]),
     key("leader.replication.throttled.rate", Long, MAX_LONG, AtLeast(0), &[]),
     key("log.cleaner.backoff.ms", Long, "15000", AtLeast(0), &[]),
     key("log.cleaner.dedupe.buffer.size", Long, "134217728", Any, &[]),

@@ -1,30 +1,38 @@
-//! Group configs (KIP-848): the settings of one consumer group or share group, validated as by Kafka 4's `GroupConfig`.
+//! Group configs (KIP-848): the settings of one consumer, share or streams group, validated as by Kafka 4's `GroupConfig`.
 //!
 //! They exist only while `group.version` is 1. ZooKeeper has no place for them, and Apache Kafka 3.9 does not know the resource type: it
 //! would write type 0 into its snapshots, which Kedge cannot load.
 
-use std::{collections::BTreeMap, ops::RangeInclusive};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::RangeInclusive,
+};
 
-use kedge_config_schema::group_configs::{DEAD_LETTER_TOPIC, NUMBERS, OFFSET_RESET, OTHERS, OffsetReset};
+use kedge_config_schema::group_configs::{
+    DEAD_LETTER_TOPIC, NUMBERS, OFFSET_RESET, OTHERS, OffsetReset, RACK_AWARE_TAGS, broker_properties,
+};
 use kedge_metadata_state::{ErrorCode, Image, image::ConfigResourceType};
 
 use crate::{ApiError, ApiResult, zookeeper_limits};
 
 /// For each group config that is a number, its value in a group without its own, and the values that a group may be given.
 #[derive(Clone, Debug)]
-pub struct GroupConfigSettings(pub BTreeMap<&'static str, (i32, RangeInclusive<i32>)>);
+pub struct GroupConfigSettings(pub BTreeMap<&'static str, (i64, RangeInclusive<i64>)>);
+
+impl GroupConfigSettings {
+    /// The settings of a node. `number` looks one of its properties up.
+    pub fn new(number: impl Fn(&str) -> Option<i64>) -> GroupConfigSettings {
+        let of_node = NUMBERS.iter().map(|(name, default, range)| {
+            let [value, lowest, highest] = broker_properties(name).map(|property| number(&property));
+            (*name, (value.unwrap_or(*default), lowest.unwrap_or(*range.start())..=highest.unwrap_or(*range.end())))
+        });
+        GroupConfigSettings(of_node.collect())
+    }
+}
 
 impl Default for GroupConfigSettings {
     fn default() -> GroupConfigSettings {
-        let of = |name: &str| match name.split('.').nth(1) {
-            Some("assignment") => (1_000, 0..=15_000),
-            Some("heartbeat") => (5_000, 5_000..=15_000),
-            Some("session") => (45_000, 45_000..=60_000),
-            Some("delivery") => (5, 2..=10),
-            Some("partition") => (2_000, 100..=4_000),
-            _ => (30_000, 15_000..=60_000),
-        };
-        GroupConfigSettings(NUMBERS.into_iter().map(|name| (name, of(name))).collect())
+        GroupConfigSettings::new(|_| None)
     }
 }
 
@@ -58,11 +66,15 @@ pub(crate) fn validate<'a>(settings: &GroupConfigSettings, value: &dyn Fn(&str) 
     for (name, (default, range)) in &settings.0 {
         numbers.insert(*name, value(name).map_or(Ok(*default), |text| parse_in_range(name, text, range))?);
     }
-    for kind in ["consumer", "share"] {
+    for kind in ["consumer", "share", "streams"] {
         let [timeout, interval] = ["session.timeout.ms", "heartbeat.interval.ms"].map(|name| format!("{kind}.{name}"));
         if numbers.get(&*timeout) <= numbers.get(&*interval) && value(&timeout).or(value(&interval)).is_some() {
             return invalid(format!("{timeout} must be greater than {interval}"));
         }
+    }
+    let tags = Vec::from_iter(value(RACK_AWARE_TAGS).into_iter().flat_map(|text| text.split(',')).map(str::trim));
+    if BTreeSet::from_iter(&tags).len() < tags.len() {
+        return invalid(format!("{RACK_AWARE_TAGS} must not contain duplicate tag keys."));
     }
     for (key, text) in OTHERS.iter().filter_map(|key| Some((key, value(key.name)?.trim()))) {
         kedge_config_schema::validate(key.name, key, text).or_else(|error| invalid(error.to_string()))?;
@@ -78,9 +90,16 @@ pub(crate) fn validate<'a>(settings: &GroupConfigSettings, value: &dyn Fn(&str) 
     Ok(())
 }
 
-fn parse_in_range(name: &str, text: &str, range: &RangeInclusive<i32>) -> ApiResult<i32> {
+fn parse_in_range(name: &str, text: &str, range: &RangeInclusive<i64>) -> ApiResult<i64> {
     let message = match text.trim().parse() {
         Ok(number) if range.contains(&number) => return Ok(number),
+        // Kafka words it so for the configs that have a broker property for one bound only.
+        Ok(number) if name.starts_with("streams.num.") && number > 0 => {
+            format!("{name} must be less than or equal to {}", range.end())
+        }
+        Ok(number) if *range.end() >= i32::MAX.into() && number < *range.start() => {
+            format!("{name} must be greater than or equal to {}", range.start())
+        }
         Ok(_) => format!("{name} must be in the range {} to {} inclusive.", range.start(), range.end()),
         Err(_) => format!("{name} must be a number of type INT"),
     };

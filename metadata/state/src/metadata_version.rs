@@ -17,6 +17,9 @@ pub const ELR_VERSION_FEATURE: &str = "eligible.leader.replicas.version";
 /// At level 1 brokers serve share groups (KIP-932), and at level 2 these can have dead-letter queues (KIP-1191).
 pub const SHARE_VERSION_FEATURE: &str = "share.version";
 
+/// At level 1 brokers serve streams groups (KIP-1071).
+pub const STREAMS_VERSION_FEATURE: &str = "streams.version";
+
 /// At level 1 the voters can change (KIP-853). The level is in a control record, and never in a FeatureLevelRecord.
 pub const KRAFT_VERSION_FEATURE: &str = "kraft.version";
 
@@ -31,6 +34,7 @@ pub fn supported_features() -> BTreeMap<String, (i16, i16)> {
         (TRANSACTION_VERSION_FEATURE, (0, 2)),
         (ELR_VERSION_FEATURE, (0, 1)),
         (SHARE_VERSION_FEATURE, (0, 2)),
+        (STREAMS_VERSION_FEATURE, (0, 1)),
         (KRAFT_VERSION_FEATURE, (0, DYNAMIC_KRAFT_VERSION)),
     ];
     features.into_iter().map(|(name, levels)| (name.to_owned(), levels)).collect()
@@ -94,6 +98,7 @@ impl MetadataVersion {
             (24, TRANSACTION_VERSION_FEATURE, 2),
             (26, ELR_VERSION_FEATURE, 1),
             (28, SHARE_VERSION_FEATURE, 1),
+            (29, STREAMS_VERSION_FEATURE, 1),
             (31, SHARE_VERSION_FEATURE, 2),
         ];
         let reached = defaults.into_iter().filter(|(since, ..)| self.0 >= *since);

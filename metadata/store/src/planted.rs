@@ -70,6 +70,14 @@ pub enum PlantedBug {
     NobodyVerifies,
     /// A transaction coordinator goes on waiting for a write that has failed (KAFKA-7519).
     FailedWriteStaysPending,
+    /// The leader of a share partition confirms an acknowledgement before it is stored.
+    AcceptanceIsNotWaitedFor,
+    /// It lets a lock expire whenever it looks at the locks.
+    LocksExpireEarly,
+    /// It begins behind the last record that has a stored state.
+    LoadSkipsRecordsInFlight,
+    /// It hands out records without having made sure that it has no successor.
+    FormerLeaderDelivers,
 }
 
 thread_local! {

@@ -296,7 +296,9 @@ impl Step {
             S::Export => "Back up the log directories of every broker now.",
             S::Finalize if stays_on_3 => "Afterwards, you cannot return to ZooKeeper.",
             S::Finalize => "Afterwards, you cannot return to an Apache Kafka version older than 3.7.",
-            S::UpgradeFeatures => "Afterwards, you cannot return to Kedge or to Apache Kafka 3.",
+            S::UpgradeFeatures => {
+                "Afterwards, you cannot return to Apache Kafka 3 or Kedge 0.2.0, nor to any Kedge from a release above 4.4."
+            }
             S::RaiseFeatures => {
                 "Afterwards, you cannot undo the migration, or run Kedge 0.2.0 or Apache Kafka before 4.4."
             }

@@ -440,7 +440,7 @@ impl<'a> Driver<'a> {
             HostOperation::WriteSelfContainedFile => {
                 let is_converted = self.procedure.setup_before_clean_up(id) >= Setup::KedgeKraft;
                 let facts = (!is_converted).then(|| self.runtime.block_on(self.cluster.facts())).transpose()?;
-                let (cluster, keeps_kedge_keys) = (facts.map(Box::new), self.may_run_kedge(id));
+                let (cluster, keeps_kedge_keys) = (facts.map(Box::new), self.keeps_kedge_keys(id));
                 self.task(id, Task::WriteSelfContainedFile { cluster, keeps_kedge_keys }).map(drop)
             }
             HostOperation::PrepareController => self.kedge_on(id, commands.prepare_controller(&file(MIGRATION_FILE))),

@@ -248,7 +248,7 @@ pub enum Task {
     WriteSelfContainedFile {
         /// Only if the node's file has not been converted for KRaft mode yet.
         cluster: Option<Box<ClusterFacts>>,
-        /// The node can still return to Kedge, or runs it.
+        /// False for a node that ends on Apache Kafka.
         keeps_kedge_keys: bool,
     },
     /// Checks the node before a rolling operation stops it, and writes its file for Apache Kafka 4 with these facts.

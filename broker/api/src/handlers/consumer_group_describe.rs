@@ -1,28 +1,21 @@
 //! ConsumerGroupDescribe (key 69), versions 0–1, while `group.version` is 1. A classic group is not found: clients then ask DescribeGroups.
 //!
-//! A group is refused as a whole to whom may not see one of its topics. It is answered once, however often it is named.
-//!
 //! - v1: the protocol that each member speaks.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_coordinator::groups::{
-    consumer::{ConsumerMember, Partitions, by_topic},
+    consumer::{ConsumerMember, Partitions, Refusal, by_topic},
     group::Group,
 };
 use kedge_metadata_state::Image;
-use kedge_net::{
-    context::{Operation, RequestContext, Resource},
-    dispatch::Answer,
-};
-use kedge_protocol::{
-    ErrorCode,
-    messages::{
-        ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
-        consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions},
-    },
+use kedge_net::{context::RequestContext, dispatch::Answer};
+use kedge_protocol::messages::{
+    ConsumerGroupDescribeRequest, ConsumerGroupDescribeResponse,
+    consumer_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions},
 };
 
+use super::describe_groups_of_type::Describing;
 use crate::services::Broker;
 
 const CLASSIC_MEMBER: i8 = 0;
@@ -34,38 +27,28 @@ pub(crate) async fn handle(
     request: ConsumerGroupDescribeRequest,
 ) -> Answer<ConsumerGroupDescribeResponse> {
     let image = broker.image.load().image;
-    let describe = |group_id: &String| {
-        if !image.features.has_group_version() {
-            return Err(ErrorCode::UNSUPPORTED_VERSION);
-        }
-        if !context.authorize(Operation::Describe, Resource::Group(group_id)) {
-            return Err(ErrorCode::GROUP_AUTHORIZATION_FAILED);
-        }
-        let found = broker.groups.read_group(group_id, |group| to_described(group?, &image))?;
-        let mut group = found.ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
-        let assignments = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
-        let names: BTreeSet<&String> =
-            assignments.flat_map(|it| &it.topic_partitions).map(|it| &it.topic_name).collect();
-        if !names.into_iter().all(|name| context.authorize(Operation::Describe, Resource::Topic(name))) {
-            return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
-        }
-        if request.include_authorized_operations {
-            group.authorized_operations = super::describe_groups::authorized_operations(&context, &image, group_id);
-        }
-        Ok(group)
+    let describing = Describing {
+        broker: &broker,
+        context: &context,
+        group_type: "consumer",
+        is_enabled: image.features.has_group_version(),
+        include_authorized_operations: request.include_authorized_operations,
     };
-    let mut named = BTreeSet::new();
-    let groups = request.group_ids.iter().filter(|group_id| named.insert(*group_id)).map(|group_id| {
-        let refused = |error: ErrorCode| {
+    let found = describing.each(&request.group_ids, |group| to_described(group, &image), topics_of);
+    let groups = found.map(|(group_id, found)| match found {
+        Ok((group, authorized_operations)) => DescribedGroup { group_id, authorized_operations, ..group },
+        Err(Refusal(code, message)) => {
             // The admin client of Kafka 4 shows this text if the group is no classic one either.
-            let is_explained = error == ErrorCode::GROUP_ID_NOT_FOUND && context.api_version > 0;
-            let error_message =
-                is_explained.then(|| super::describe_groups::why_not_found(&broker, group_id, "consumer"));
-            DescribedGroup { error_code: error.0, error_message, ..Default::default() }
-        };
-        DescribedGroup { group_id: group_id.clone(), ..describe(group_id).unwrap_or_else(refused) }
+            let error_message = message.filter(|_| context.api_version > 0);
+            DescribedGroup { group_id, error_code: code.0, error_message, ..Default::default() }
+        }
     });
     ConsumerGroupDescribeResponse { groups: groups.collect(), ..Default::default() }.into()
+}
+
+fn topics_of(group: &DescribedGroup) -> BTreeSet<&String> {
+    let assignments = group.members.iter().flat_map(|member| [&member.assignment, &member.target_assignment]);
+    assignments.flat_map(|it| &it.topic_partitions).map(|it| &it.topic_name).collect()
 }
 
 fn to_described(group: &Group, image: &Image) -> Option<DescribedGroup> {

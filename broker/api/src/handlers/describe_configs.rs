@@ -205,7 +205,11 @@ fn describe(
             }
             group_configs::check_resource(image, name).map_err(refusal)?;
             let stored = image.configs.get(ConfigResourceType::Group, name);
-            let has_effect = |key: &str| key.starts_with("consumer.") || image.features.has_share_groups();
+            let has_effect = |key: &str| match key.split('.').next() {
+                Some("consumer") => true,
+                Some("streams") => image.features.has_streams_groups(),
+                _ => image.features.has_share_groups(),
+            };
             let is_shown = |key: &str| has_effect(key) || stored.is_some_and(|stored| stored.contains_key(key));
             let keys = config_schema::group_configs::names().filter(|key| is_asked(key) && is_shown(key));
             let known = keys.map(|key| group_config(node, image, name, key));
@@ -259,7 +263,7 @@ fn group_config(node: &KafkaConfig, image: &Image, group_id: &str, key: &str) ->
         name: key.to_owned(),
         value: synonyms.first().and_then(|nearest| nearest.value.clone()).or(own.map(|key| key.default.to_owned())),
         synonyms,
-        type_code: type_code(own.map_or(ConfigType::Int, |key| key.config_type)),
+        type_code: type_code(config_schema::group_configs::config_type(key)),
         is_sensitive: false,
         read_only: false,
     }

@@ -48,7 +48,8 @@ pub(crate) async fn handle(
         let mut group = to_described(group_id, described);
         if is_missing && context.api_version >= FIRST_NOT_FOUND_VERSION {
             group.error_code = ErrorCode::GROUP_ID_NOT_FOUND.0;
-            group.error_message = Some(why_not_found(&broker, &group.group_id, "classic"));
+            let exists = broker.groups.read_group(&group.group_id, |group| group.is_some()) == Ok(true);
+            group.error_message = Some(why_not_found(&group.group_id, exists, "classic"));
         }
         if request.include_authorized_operations && group.error_code == ErrorCode::NONE.0 {
             group.authorized_operations = authorized_operations(&context, &broker.image.load().image, &group.group_id);
@@ -59,10 +60,10 @@ pub(crate) async fn handle(
 }
 
 /// The message of GROUP_ID_NOT_FOUND for a request about groups of one type.
-pub(super) fn why_not_found(broker: &Broker, group_id: &str, group_type: &str) -> String {
-    match broker.groups.read_group(group_id, |group| group.is_some()) {
-        Ok(true) => format!("Group {group_id:.255} is not a {group_type} group."),
-        _ => format!("Group {group_id:.255} not found."),
+pub(super) fn why_not_found(group_id: &str, has_other_type: bool, group_type: &str) -> String {
+    match has_other_type {
+        true => format!("Group {group_id:.255} is not a {group_type} group."),
+        false => format!("Group {group_id:.255} not found."),
     }
 }
 

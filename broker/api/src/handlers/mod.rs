@@ -1,5 +1,18 @@
 //! One file per Kafka API, as brokers serve it. The folder is the support matrix; `docs/limits.md` has the gaps.
 
+/// Adds APIs in all their versions, and lists them only while `$is_enabled` holds for the cluster's features.
+macro_rules! serve_with_feature {
+    ($table:ident, $broker:ident, $is_enabled:ident, $($request:ty => $handler:path,)*) => {
+        $(
+            let services = $broker.clone();
+            let versions = <$request>::MIN_VERSION..=<$request>::MAX_VERSION;
+            $table.serve(versions, move |context, request: $request| $handler(services.clone(), context, request));
+        )*
+        let image = $broker.image.clone();
+        $table.list_only_while(move || image.load().image.features.$is_enabled(), [$(<$request>::KEY),*]);
+    };
+}
+
 mod add_offsets_to_txn;
 mod add_partitions_to_txn;
 mod alter_configs;
@@ -14,6 +27,7 @@ mod delete_records;
 mod describe_cluster;
 pub mod describe_configs;
 mod describe_groups;
+mod describe_groups_of_type;
 mod describe_log_dirs;
 mod describe_producers;
 mod describe_topic_partitions;
@@ -39,6 +53,7 @@ mod produce;
 mod requested_topic;
 mod security;
 mod share;
+mod streams_groups;
 mod sync_group;
 #[cfg(test)]
 mod tests;
@@ -192,5 +207,6 @@ pub fn broker_apis(broker: &Arc<Broker>) -> ApiTable {
     let is_let_in = move || image.load().image.features.has_group_version();
     table.list_only_while(is_let_in, [ApiKey::CONSUMER_GROUP_HEARTBEAT, ApiKey::CONSUMER_GROUP_DESCRIBE]);
     share::serve(&mut table, broker);
+    streams_groups::serve(&mut table, broker);
     table
 }

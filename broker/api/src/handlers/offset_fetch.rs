@@ -105,6 +105,9 @@ fn fetch(
         if let Some((consumer, (member_id, epoch))) = group.and_then(|group| group.consumer.as_ref()).zip(member) {
             consumer.check_epoch(member_id, epoch)?;
         }
+        if let Some((streams, (member_id, epoch))) = group.and_then(|group| group.streams.as_ref()).zip(member) {
+            streams.check_epoch(member_id, epoch)?;
+        }
         // Loaded under the group's lock, so that it is not older than any of its offsets.
         let offsets = Offsets { group, image: &broker.image.load().image, require_stable };
         let found = match asked {

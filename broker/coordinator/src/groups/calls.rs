@@ -10,6 +10,7 @@ use kedge_replica::Guard;
 use super::{
     consumer::{BeatReply, Refusal},
     group::{CommittedOffset, GroupState, TopicPartition},
+    streams::StreamsReply,
 };
 use crate::machine::Producer;
 
@@ -163,6 +164,8 @@ pub enum Reply {
     Beat(Result<BeatReply, Refusal>),
     /// To a change of a share group's states.
     Share(Result<(), Refusal>),
+    /// To StreamsGroupHeartbeat.
+    Streams(Result<Box<StreamsReply>, Refusal>),
     /// To OffsetCommit: a code for each offset, in the request's order.
     Commit(Vec<ErrorCode>),
     /// To a marker.
@@ -178,7 +181,7 @@ pub enum Reply {
 pub struct GroupListing {
     /// Its id.
     pub group_id: String,
-    /// `classic`, `consumer` or `share`.
+    /// `classic`, `consumer`, `share` or `streams`.
     pub group_type: &'static str,
     /// Empty if none.
     pub protocol_type: String,

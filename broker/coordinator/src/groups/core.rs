@@ -19,7 +19,8 @@ use super::{
     group::{CommittedOffset, Group, GroupState, TopicPartition},
     journal::{Sequel, unwritten},
     records::{LoadedGroups, Loader},
-    share::{SHARE_TYPE, StateWork},
+    share::StateWork,
+    streams::StreamsBeat,
 };
 use crate::{
     internal_topics::GROUP_METADATA_TOPIC,
@@ -57,8 +58,8 @@ pub struct Settings {
 pub type GroupOverrides = Arc<BTreeMap<String, ConsumerSettings>>;
 
 impl Settings {
-    pub(super) fn for_group(&self, group_id: &str) -> ConsumerSettings {
-        self.group_overrides.get(group_id).copied().unwrap_or(self.consumer)
+    pub(super) fn for_group(&self, group_id: &str) -> &ConsumerSettings {
+        self.group_overrides.get(group_id).unwrap_or(&self.consumer)
     }
 }
 
@@ -352,6 +353,11 @@ impl Core {
         self.turn_or_new(&group_id, now_ms, |group, turn| group.beat(beat, waiter, turn));
     }
 
+    /// StreamsGroupHeartbeat, checked already. The answer comes as an effect, once the log has what it rests on.
+    pub fn streams_beat(&mut self, now_ms: i64, beat: &StreamsBeat<'_>, waiter: WaiterId) {
+        self.turn_or_new(&beat.request.group_id, now_ms, |group, turn| group.streams_beat(beat, waiter, turn));
+    }
+
     /// LeaveGroup for members given as (member id, instance id); a code for each.
     pub fn leave(&mut self, now_ms: i64, group_id: &str, members: &[(String, Option<String>)]) -> Vec<ErrorCode> {
         let left = self.turn(group_id, now_ms, |group, turn| {
@@ -394,20 +400,16 @@ impl Core {
     pub fn list(&self) -> Vec<GroupListing> {
         let listed = |group: &Group| GroupListing {
             group_id: group.group_id.clone(),
-            group_type: match (&group.consumer, &group.share) {
-                (Some(_), _) => "consumer",
-                (_, Some(_)) => SHARE_TYPE,
-                _ => "classic",
-            },
+            group_type: group.group_type(),
             protocol_type: group.protocol_type.clone().unwrap_or_default(),
             state: group.state,
         };
         self.groups.values().map(listed).collect()
     }
 
-    /// One group; none if it does not exist or is a share group.
+    /// One group; none if it does not exist, or is a share group or a streams group.
     pub fn describe(&self, group_id: &str) -> Option<GroupDescription> {
-        let group = self.groups.get(group_id).filter(|group| group.share.is_none())?;
+        let group = self.groups.get(group_id).filter(|group| group.share.is_none() && group.streams.is_none())?;
         let protocol_name = match group.state {
             GroupState::Stable => group.protocol_name.clone().unwrap_or_default(),
             _ => String::new(),

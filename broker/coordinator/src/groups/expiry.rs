@@ -5,9 +5,10 @@ use kedge_protocol::ErrorCode;
 use super::{
     consumer::ConsumerGroup,
     core::{Reply, Then, Turn},
-    group::{CONSUMER_PROTOCOL_TYPE, CommittedOffset, Group, GroupState, JoinRound},
+    group::{CommittedOffset, Group, GroupState, JoinRound},
     records,
     share::ShareGroup,
+    streams::StreamsGroup,
 };
 use crate::machine::WaiterId;
 
@@ -19,6 +20,9 @@ impl Group {
         }
         if self.share.is_some() {
             return self.share_event(turn, ShareGroup::tick);
+        }
+        if self.streams.is_some() {
+            return self.streams_event(turn, StreamsGroup::tick);
         }
         let now_ms = turn.now_ms;
         let pending_count = self.pending_members.len();
@@ -70,6 +74,10 @@ impl Group {
             return group.loaded(turn);
         }
         if let Some(group) = &mut self.share {
+            self.state = group.state();
+            return group.loaded(turn);
+        }
+        if let Some(group) = &mut self.streams {
             self.state = group.state();
             return group.loaded(turn);
         }
@@ -128,14 +136,11 @@ impl Group {
     /// last member left. It counts from the commit for consumers that assign their own partitions, and for a topic that
     /// a stable group no longer subscribes to. An expiry time that an old client has sent replaces the retention.
     fn is_expired(&self, topic: &str, offset: &CommittedOffset, wall_ms: i64, retention_ms: i64) -> bool {
-        let is_consumer = self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE);
         let is_simple = self.protocol_type.as_deref().is_none_or(str::is_empty);
         let from_ms = match self.state {
             GroupState::Empty if !is_simple && self.state_timestamp_ms >= 0 => self.state_timestamp_ms,
             GroupState::Empty => offset.commit_timestamp_ms,
-            GroupState::Stable if is_consumer && self.subscribed().is_some_and(|topics| !topics.contains(topic)) => {
-                offset.commit_timestamp_ms
-            }
+            GroupState::Stable if self.has_readers() && !self.may_read(topic) => offset.commit_timestamp_ms,
             _ => return false,
         };
         match offset.expire_timestamp_ms {

@@ -9,7 +9,14 @@ use kedge_protocol::{
     consumer_protocol::{ConsumerProtocolSubscription, decode_prefixed},
 };
 
-use super::{calls::JoinRequest, consumer::ConsumerGroup, journal::Journal, records, share::ShareGroup};
+use super::{
+    calls::JoinRequest,
+    consumer::ConsumerGroup,
+    journal::{Journal, Journaled},
+    records,
+    share::{SHARE_TYPE, ShareGroup},
+    streams::{STREAMS_TYPE, StreamsGroup},
+};
 use crate::machine::{KeyedRecord, WaiterId};
 
 /// Protocol type of Kafka's own consumers; Connect and others have theirs.
@@ -33,10 +40,12 @@ pub enum GroupState {
     CompletingRebalance,
     /// Every member has, or can fetch, its assignment.
     Stable,
-    /// Of the consumer protocol: the group's epoch has no targets yet.
+    /// Of a group whose coordinator assigns: the group's epoch has no targets yet.
     Assigning,
-    /// Of the consumer protocol: not every member has its target yet.
+    /// Of such a group: not every member has its target yet.
     Reconciling,
+    /// Of a streams group: topics that its topology needs are missing, or have the wrong number of partitions.
+    NotReady,
     /// Being deleted.
     Dead,
 }
@@ -51,6 +60,7 @@ impl GroupState {
             GroupState::Stable => "Stable",
             GroupState::Assigning => "Assigning",
             GroupState::Reconciling => "Reconciling",
+            GroupState::NotReady => "NotReady",
             GroupState::Dead => "Dead",
         }
     }
@@ -165,7 +175,7 @@ pub(super) struct PendingCommits {
     pub(super) void_count: u32,
 }
 
-/// A group's offsets and its members: classic ones, unless it has a [`ConsumerGroup`] or a [`ShareGroup`].
+/// A group's offsets and its members: classic ones, unless it has a [`ConsumerGroup`], a [`ShareGroup`] or a [`StreamsGroup`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Group {
     /// Its id.
@@ -188,6 +198,8 @@ pub struct Group {
     pub consumer: Option<Box<ConsumerGroup>>,
     /// Of a share group, which has no offsets here: everything.
     pub share: Option<Box<ShareGroup>>,
+    /// Of a streams group: the members and the topology.
+    pub streams: Option<Box<StreamsGroup>>,
     /// Committed offsets.
     pub offsets: BTreeMap<TopicPartition, CommittedOffset>,
     /// Topics all members together subscribe; none if not known.
@@ -219,6 +231,7 @@ impl Group {
             members: BTreeMap::new(),
             consumer: None,
             share: None,
+            streams: None,
             offsets: BTreeMap::new(),
             subscribed_topics: None,
             pending_members: BTreeMap::new(),
@@ -242,11 +255,18 @@ impl Group {
         }
     }
 
+    /// The group is a classic one without members from now on. Its offsets expire as before, also if nobody joins after all.
+    pub(super) fn become_classic(&mut self) {
+        let protocol_type = Some(CONSUMER_PROTOCOL_TYPE.to_owned());
+        *self = Group { protocol_type, state_timestamp_ms: self.state_timestamp_ms, ..self.take_offsets() };
+    }
+
     /// The tombstones for all its records except the offsets.
     pub(super) fn tombstones(&self) -> Vec<KeyedRecord> {
-        match (&self.consumer, &self.share) {
-            (Some(group), _) => group.tombstones(),
-            (_, Some(group)) => group.tombstones(),
+        match (&self.consumer, &self.share, &self.streams) {
+            (Some(group), ..) => group.tombstones(),
+            (_, Some(group), _) => group.tombstones(),
+            (.., Some(group)) => group.tombstones(),
             _ => Vec::from_iter((self.generation_id > 0).then(|| records::group_tombstone(&self.group_id))),
         }
     }
@@ -254,20 +274,43 @@ impl Group {
     /// Its writes in flight, unless it is a classic group.
     pub(super) fn journal(&mut self) -> Option<&mut Journal> {
         let of_share = self.share.as_mut().map(|group| &mut group.journal);
-        self.consumer.as_mut().map(|group| &mut group.journal).or(of_share)
+        let of_streams = self.streams.as_mut().map(|group| &mut group.journal);
+        self.consumer.as_mut().map(|group| &mut group.journal).or(of_share).or(of_streams)
     }
 
-    /// The topics of all members; none if not known.
-    pub(super) fn subscribed(&self) -> Option<&BTreeSet<String>> {
-        self.consumer.as_ref().map_or(&self.subscribed_topics, |group| &group.subscribed).as_ref()
+    /// Its type, as ListGroups shows it.
+    pub fn group_type(&self) -> &'static str {
+        match (&self.consumer, &self.share, &self.streams) {
+            (Some(_), ..) => CONSUMER_PROTOCOL_TYPE,
+            (_, Some(_), _) => SHARE_TYPE,
+            (.., Some(_)) => STREAMS_TYPE,
+            _ => "classic",
+        }
+    }
+
+    pub(super) fn is_classic(&self) -> bool {
+        self.consumer.is_none() && self.share.is_none() && self.streams.is_none()
+    }
+
+    /// Whether its members are known to use it for reading topics. Those of Connect and others do not.
+    pub(super) fn has_readers(&self) -> bool {
+        self.streams.is_some() || self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE)
+    }
+
+    /// Whether a member may be subscribed to a topic. Subscriptions that are not known may name any.
+    pub(super) fn may_read(&self, topic: &str) -> bool {
+        let subscribed = self.consumer.as_ref().map_or(&self.subscribed_topics, |group| &group.subscribed);
+        match &self.streams {
+            Some(group) => group.may_read(topic),
+            None => subscribed.as_ref().is_none_or(|topics| topics.contains(topic)),
+        }
     }
 
     /// Nothing would be lost by forgetting it, and nothing of it is in the log.
     pub(super) fn is_vacant(&self) -> bool {
         self.state == GroupState::Empty
             && self.generation_id == 0
-            && self.consumer.is_none()
-            && self.share.is_none()
+            && self.is_classic()
             && self.pending_members.is_empty()
             && !self.has_offsets()
     }
@@ -294,6 +337,9 @@ impl Group {
             return group.next_deadline_ms();
         }
         if let Some(group) = &self.share {
+            return group.next_deadline_ms();
+        }
+        if let Some(group) = &self.streams {
             return group.next_deadline_ms();
         }
         let join = self.join_round.map(|round| match round {

@@ -14,12 +14,16 @@ pub(super) const NEW_MEMBER_JOIN_TIMEOUT_MS: i64 = 5 * 60 * 1000;
 impl Group {
     pub(super) fn join(&mut self, request: JoinRequest, waiter: WaiterId, turn: &mut Turn<'_>) {
         match self.state {
-            _ if self.share.is_some() => {
+            GroupState::Dead if self.share.is_none() => {}
+            GroupState::Empty if self.streams.is_some() => {
+                turn.write(self.tombstones(), Then::Nothing);
+                self.become_classic();
+            }
+            _ if self.share.is_some() || self.streams.is_some() => {
                 let refused = JoinReply::refused(ErrorCode::INCONSISTENT_GROUP_PROTOCOL, &request.member_id);
                 return turn.reply(waiter, Reply::Join(refused));
             }
             _ if self.consumer.is_none() => {}
-            GroupState::Dead => {}
             GroupState::Empty => {
                 let tombstones = self.downgrade(turn);
                 turn.write(tombstones, Then::Nothing);

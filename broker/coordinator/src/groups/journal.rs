@@ -1,4 +1,4 @@
-//! The writes of a group whose memory is ahead of the log: one of the consumer protocol, or a share group. Pure.
+//! The writes of a group whose memory is ahead of the log: any but a classic one. Pure.
 //!
 //! An event changes the group at once, and its response waits for the records. Writes keep their order. After a failed write, later
 //! records would build on one that the log may lack. The responses that depend on it fail, and the group is then written again as a whole.
@@ -40,9 +40,52 @@ pub(super) struct Journal {
     rewrite_at_ms: i64,
 }
 
+/// A group with a [`Journal`].
+pub(super) trait Journaled {
+    fn journal(&self) -> &Journal;
+
+    fn journal_mut(&mut self) -> &mut Journal;
+
+    /// The record of the group's epoch.
+    fn epoch_record(&self) -> KeyedRecord;
+
+    /// Every record of the group: two of its own, that of the assignment's epoch, and then those of the members.
+    fn records(&self) -> Vec<KeyedRecord>;
+
+    /// The records from which a load would make this group. Targets count only when all are there, so their epoch comes last.
+    fn all_records(&self) -> Vec<KeyedRecord> {
+        let mut records = self.records();
+        records[2..].rotate_left(1);
+        records
+    }
+
+    /// The tombstones that delete the group, in the order that Apache Kafka's load requires.
+    fn tombstones(&self) -> Vec<KeyedRecord> {
+        let own = self.records().into_iter().rev().map(|record| KeyedRecord::new(record.key, None));
+        self.journal().lost.iter().flatten().cloned().chain(own).collect()
+    }
+
+    /// Runs an event. Returns the records to give to [`Journal::write`], and what waits for them.
+    fn run(
+        &mut self,
+        turn: &mut Turn<'_>,
+        event: impl FnOnce(&mut Self, &mut Turn<'_>) -> Sequel,
+    ) -> (Vec<KeyedRecord>, Sequel) {
+        if self.journal_mut().begins_rewrite(turn.now_ms) {
+            let all = self.all_records();
+            self.journal_mut().unwritten.extend(all);
+        }
+        let mut sequel = event(self, turn);
+        if (sequel.answer.is_some() || sequel.work.is_some()) && self.journal().needs_record() {
+            self.journal_mut().unwritten = vec![self.epoch_record()];
+        }
+        (self.journal_mut().end_event(&mut sequel.answer), sequel)
+    }
+}
+
 impl Journal {
     /// Whether the whole group is to be written with the event that begins now. If so, the caller adds all its records.
-    pub(super) fn begins_rewrite(&mut self, now_ms: i64) -> bool {
+    fn begins_rewrite(&mut self, now_ms: i64) -> bool {
         let Some(tombstones) = self.lost.take_if(|_| now_ms >= self.rewrite_at_ms) else { return false };
         (self.unwritten, self.rewrite_at_ms) = (tombstones, now_ms + REWRITE_INTERVAL_MS);
         true
@@ -53,19 +96,14 @@ impl Journal {
         self.lost.is_some()
     }
 
-    /// The tombstones of the failed writes.
-    pub(super) fn lost_tombstones(&self) -> impl Iterator<Item = KeyedRecord> {
-        self.lost.iter().flatten().cloned()
-    }
-
     /// Whether the event has no record, although what it has seen may rest on a write in flight. Writes end in order, so its response has
     /// to wait for a new one behind that.
-    pub(super) fn needs_record(&self) -> bool {
+    fn needs_record(&self) -> bool {
         self.unwritten.is_empty() && self.writes_count > 0
     }
 
     /// Ends an event, and returns its records. While the log is behind, there are none, and the answer becomes an error.
-    pub(super) fn end_event(&mut self, answer: &mut Answer) -> Vec<KeyedRecord> {
+    fn end_event(&mut self, answer: &mut Answer) -> Vec<KeyedRecord> {
         let records = std::mem::take(&mut self.unwritten);
         let Some(tombstones) = &mut self.lost else { return records };
         tombstones.extend(records.into_iter().filter(|record| record.value.is_none()));
@@ -123,6 +161,7 @@ pub(super) fn unwritten(reply: Reply, log_error: ErrorCode) -> Reply {
         Reply::Join(reply) => Reply::Join(JoinReply::refused(error, &reply.member_id)),
         Reply::Sync(_) => Reply::Sync(SyncReply::refused(error)),
         Reply::Share(_) => Reply::Share(Err(error.into())),
+        Reply::Streams(_) => Reply::Streams(Err(error.into())),
         _ => Reply::Beat(Err(error.into())),
     }
 }

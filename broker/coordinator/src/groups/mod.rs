@@ -1,5 +1,5 @@
 //! Consumer groups: the classic protocol, the [`consumer`] protocol and committed offsets, kept in `__consumer_offsets`
-//! in Kafka's records. The members of [`share`] groups are kept there too.
+//! in Kafka's records. The members of [`share`] groups and [`streams`] groups are kept there too.
 //!
 //! [`core`] and the modules that it uses are a state machine without I/O. A shard runs one for each partition of
 //! `__consumer_offsets` that this broker leads, and [`GroupCoordinator`] finds the shard of a group. The argument here
@@ -57,6 +57,7 @@ pub mod records;
 pub mod share;
 mod share_requests;
 mod static_members;
+pub mod streams;
 mod sync;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -85,6 +86,7 @@ use self::{
     },
     group::{Group, TopicPartition},
     share::{ShareSettings, StateWork, StateWorker},
+    streams::{StreamsBeat, StreamsReply, StreamsSettings},
 };
 use crate::{
     internal_topics::{GROUP_METADATA_TOPIC, partition_of},
@@ -101,9 +103,9 @@ pub struct GroupCoordinator {
     /// `offsets.topic.num.partitions`, until the topic exists.
     default_partitions_count: i32,
     broker_id: BrokerId,
-    /// For consumer groups and share groups: the key of the assignment interval, its value in the properties file, and the bounds of a
+    /// For consumer, share and streams groups: the key of the assignment interval, its value in the properties file, and the bounds of a
     /// dynamic value.
-    assignment_intervals_ms: [(&'static str, i32, RangeInclusive<i32>); 2],
+    assignment_intervals_ms: [(&'static str, i32, RangeInclusive<i32>); 3],
     /// One permit, held while a regular expression is compiled or matched.
     pattern_work: Semaphore,
     /// Wakes [`GroupCoordinator::resolve_doubts`].
@@ -121,6 +123,20 @@ pub struct GroupList {
 
 fn deleted_topic_names(touched: &Touched) -> impl Iterator<Item = &String> {
     touched.topics_deleted.values().map(|topic| &topic.name)
+}
+
+fn streams_settings(config: &KafkaConfig) -> StreamsSettings {
+    StreamsSettings {
+        session_timeout_ms: config.group_streams_session_timeout_ms,
+        heartbeat_interval_ms: config.group_streams_heartbeat_interval_ms,
+        assignment_interval_ms: config.group_streams_assignment_interval_ms,
+        initial_rebalance_delay_ms: config.group_streams_initial_rebalance_delay_ms,
+        task_offset_interval_ms: config.group_streams_task_offset_interval_ms,
+        acceptable_recovery_lag: config.group_streams_acceptable_recovery_lag,
+        num_standby_replicas: usize::try_from(config.group_streams_num_standby_replicas).unwrap_or(0),
+        rack_aware_tags: config.group_streams_rack_aware_assignment_tags.join(",").into(),
+        max_size: usize::try_from(config.group_streams_max_size).unwrap_or(0),
+    }
 }
 
 impl GroupCoordinator {
@@ -158,6 +174,7 @@ impl GroupCoordinator {
                         assignment_interval_ms: config.group_share_assignment_interval_ms,
                         max_size: usize::try_from(config.group_share_max_size).unwrap_or(0),
                     },
+                    streams: streams_settings(config),
                 },
             }),
             append_timeout: positive(i64::from(config.offsets_commit_timeout_ms)),
@@ -187,6 +204,11 @@ impl GroupCoordinator {
                     "group.share.assignment.interval.ms",
                     config.group_share_assignment_interval_ms,
                     config.group_share_min_assignment_interval_ms..=config.group_share_max_assignment_interval_ms,
+                ),
+                (
+                    "group.streams.assignment.interval.ms",
+                    config.group_streams_assignment_interval_ms,
+                    config.group_streams_min_assignment_interval_ms..=config.group_streams_max_assignment_interval_ms,
                 ),
             ],
             pattern_work: Semaphore::new(1),
@@ -255,16 +277,18 @@ impl GroupCoordinator {
 
     /// The settings of a group without configs of its own.
     fn consumer_defaults(&self, image: &Image) -> ConsumerSettings {
-        let [of_consumers, of_shares] = self.assignment_intervals_ms.each_ref().map(|(key, in_file, bounds)| {
-            let dynamic =
-                kedge_replica::broker_config(image, self.broker_id, key).and_then(|it| it.trim().parse().ok());
-            dynamic.unwrap_or(*in_file).max(*bounds.start()).min(*bounds.end())
-        });
-        let before = self.shards.settings().consumer;
+        let [of_consumers, of_shares, of_streams] =
+            self.assignment_intervals_ms.each_ref().map(|(key, in_file, bounds)| {
+                let dynamic =
+                    kedge_replica::broker_config(image, self.broker_id, key).and_then(|it| it.trim().parse().ok());
+                dynamic.unwrap_or(*in_file).max(*bounds.start()).min(*bounds.end())
+            });
+        let before = self.shards.settings().consumer.clone();
         ConsumerSettings {
             assignment_interval_ms: of_consumers,
             follows_kafka_4: image.features.follows_kafka_4(),
             share: ShareSettings { assignment_interval_ms: of_shares, ..before.share },
+            streams: StreamsSettings { assignment_interval_ms: of_streams, ..before.streams },
             ..before
         }
     }
@@ -273,10 +297,10 @@ impl GroupCoordinator {
         let groups = image.configs.by_resource.iter().filter(|(it, _)| it.resource_type == ConfigResourceType::Group);
         let overrides = groups.map(|(group, configs)| (group.resource_name.clone(), defaults.with_configs(configs)));
         let overrides: GroupOverrides = Arc::new(overrides.collect());
-        self.shards.settings().consumer = defaults;
+        self.shards.settings().consumer = defaults.clone();
         self.shards.settings().group_overrides = overrides.clone();
         for shard in self.shards.all() {
-            let overrides = overrides.clone();
+            let (defaults, overrides) = (defaults.clone(), overrides.clone());
             shard.tell(move |core, _| core.set_consumer_settings(defaults, overrides));
         }
     }
@@ -361,6 +385,17 @@ impl GroupCoordinator {
                 Reply::Beat(reply) => reply,
                 other => unreachable!("a heartbeat was answered with {other:?}"),
             }
+        }
+    }
+
+    /// StreamsGroupHeartbeat. It is answered when the log has what the response rests on.
+    pub async fn streams_beat(&self, beat: StreamsBeat<'_>) -> Result<Box<StreamsReply>, Refusal> {
+        beat.check()?;
+        let parked =
+            self.shard(&beat.request.group_id)?.park(|core, now_ms, waiter| core.streams_beat(now_ms, &beat, waiter));
+        match answer(parked).await? {
+            Reply::Streams(reply) => reply,
+            other => unreachable!("a heartbeat was answered with {other:?}"),
         }
     }
 

@@ -7,7 +7,7 @@ use kedge_protocol::ErrorCode;
 
 use super::{
     core::{CommitRequest, Reply, Then, Turn},
-    group::{CONSUMER_PROTOCOL_TYPE, CommittedOffset, Group, GroupState, TopicPartition},
+    group::{CommittedOffset, Group, GroupState, TopicPartition},
     records,
 };
 use crate::machine::{Framing, KeyedRecord, WaiterId};
@@ -116,6 +116,15 @@ impl Group {
             let partitions = request.offsets.iter().map(|((_, number), offset)| Some((offset.topic_id?, *number)));
             return group.check_commit(&request.member_id, request.generation_id, partitions);
         }
+        if let Some(group) = &self.streams {
+            let partitions = request.offsets.iter().map(|(partition, _)| partition);
+            return match group.check_commit(&request.member_id, request.generation_id, partitions) {
+                Ok(()) | Err(ErrorCode::STALE_MEMBER_EPOCH) if request.is_before_epochs => {
+                    Err(ErrorCode::UNSUPPORTED_VERSION)
+                }
+                checked => checked,
+            };
+        }
         self.check_member(&request.member_id, request.group_instance_id.as_deref())?;
         if request.generation_id != self.generation_id {
             return Err(ErrorCode::ILLEGAL_GENERATION);
@@ -175,22 +184,17 @@ impl Group {
 
     /// OffsetDelete: offsets of topics that members subscribe stay.
     pub(super) fn delete_offsets(&mut self, partitions: Vec<TopicPartition>, waiter: WaiterId, turn: &mut Turn<'_>) {
-        let is_consumer = self.protocol_type.as_deref() == Some(CONSUMER_PROTOCOL_TYPE);
         let refusal = match self.state {
             _ if self.share.is_some() => Some(ErrorCode::GROUP_ID_NOT_FOUND),
             GroupState::Dead => Some(ErrorCode::GROUP_ID_NOT_FOUND),
             GroupState::Empty => None,
-            _ if is_consumer => None,
+            _ if self.has_readers() => None,
             _ => Some(ErrorCode::NON_EMPTY_GROUP),
         };
         if let Some(error) = refusal {
             return turn.reply(waiter, Reply::DeleteOffsets(Err(error)));
         }
-        // Subscriptions that are not known may name any topic.
-        let subscribes = |topic: &String| {
-            self.state != GroupState::Empty && self.subscribed().is_none_or(|topics| topics.contains(topic))
-        };
-        let code = |(topic, _): &TopicPartition| match subscribes(topic) {
+        let code = |(topic, _): &TopicPartition| match self.state != GroupState::Empty && self.may_read(topic) {
             true => ErrorCode::GROUP_SUBSCRIBED_TO_TOPIC,
             false => ErrorCode::NONE,
         };

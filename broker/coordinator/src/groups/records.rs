@@ -3,7 +3,7 @@
 //! Written as Kafka 3.9 does: offset keys version 1, values version 3, or 1 if the commit carries an expiry; group keys
 //! version 2, values version 3. For an older peer version, values as that release writes them: at one of a later version it drops
 //! all groups of the partition, and serves on. Read: every version Kafka ever wrote. Those of the consumer protocol are in
-//! `consumer/records.rs`, and those of share groups in `share/records.rs`. Keys of other kinds (streams groups) are skipped and left alone.
+//! `consumer/records.rs`, and those of share and streams groups likewise. Keys of other kinds are skipped and left alone.
 //!
 //! An offset's topic ID is written as a record header. Kafka 4.1 and later have it in version 4 of the value, which is only read here:
 //! Kafka 3.3 and older would drop the groups, and that version has no expiry.
@@ -23,6 +23,7 @@ use super::{
     consumer::{self, ConsumerGroup},
     group::{CommittedOffset, Group, GroupState, Member, TopicPartition},
     share::{self, ShareGroup},
+    streams::{self, StreamsGroup},
 };
 use crate::machine::{self, KeyedRecord, Loaded, parse_versioned, versioned};
 
@@ -108,6 +109,7 @@ enum Entry {
     Group(String, Option<Box<Group>>),
     Consumer { group_id: String, entry: consumer::records::Entry, is_tombstone: bool },
     Share { group_id: String, entry: share::records::Entry, is_tombstone: bool },
+    Streams { group_id: String, entry: streams::records::Entry, is_tombstone: bool },
 }
 
 /// Builds groups from the log: the latest value of a key counts.
@@ -198,6 +200,17 @@ impl LoadedGroups {
                     None => {}
                 }
             }
+            Entry::Streams { group_id, entry, is_tombstone } => {
+                let group = self.group(group_id);
+                if group.streams.is_none() && !is_tombstone {
+                    group.become_streams(StreamsGroup::new(&group.group_id));
+                }
+                match &mut group.streams {
+                    Some(_) if entry == streams::records::Entry::Epoch(None) => *group = group.take_offsets(),
+                    Some(streams) => streams.replay(entry),
+                    None => {}
+                }
+            }
         }
     }
 }
@@ -240,6 +253,10 @@ fn parse(key: &[u8], record: &RecordView<'_>) -> Result<Option<Entry>, DecodeErr
         10..=15 => {
             let (group_id, entry) = share::records::parse(key_version, &mut key, value)?;
             Ok(Some(Entry::Share { group_id, entry, is_tombstone }))
+        }
+        17 | 19..=23 => {
+            let (group_id, entry) = streams::records::parse(key_version, &mut key, value)?;
+            Ok(Some(Entry::Streams { group_id, entry, is_tombstone }))
         }
         _ => {
             let parsed = consumer::records::parse(key_version, &mut key, value)?;

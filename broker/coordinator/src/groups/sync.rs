@@ -67,9 +67,11 @@ impl Group {
         match self.state {
             GroupState::CompletingRebalance | GroupState::Stable => Ok(()),
             GroupState::PreparingRebalance => Err(ErrorCode::REBALANCE_IN_PROGRESS),
-            GroupState::Assigning | GroupState::Reconciling | GroupState::Empty | GroupState::Dead => {
-                Err(ErrorCode::UNKNOWN_MEMBER_ID)
-            }
+            GroupState::Assigning
+            | GroupState::Reconciling
+            | GroupState::NotReady
+            | GroupState::Empty
+            | GroupState::Dead => Err(ErrorCode::UNKNOWN_MEMBER_ID),
         }
     }
 

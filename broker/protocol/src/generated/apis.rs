@@ -179,12 +179,18 @@ impl ApiKey {
     pub const DELETE_SHARE_GROUP_STATE: ApiKey = ApiKey(86);
     /// ReadShareGroupStateSummary.
     pub const READ_SHARE_GROUP_STATE_SUMMARY: ApiKey = ApiKey(87);
+    /// StreamsGroupHeartbeat.
+    pub const STREAMS_GROUP_HEARTBEAT: ApiKey = ApiKey(88);
+    /// StreamsGroupDescribe.
+    pub const STREAMS_GROUP_DESCRIBE: ApiKey = ApiKey(89);
     /// DescribeShareGroupOffsets.
     pub const DESCRIBE_SHARE_GROUP_OFFSETS: ApiKey = ApiKey(90);
     /// AlterShareGroupOffsets.
     pub const ALTER_SHARE_GROUP_OFFSETS: ApiKey = ApiKey(91);
     /// DeleteShareGroupOffsets.
     pub const DELETE_SHARE_GROUP_OFFSETS: ApiKey = ApiKey(92);
+    /// StreamsGroupTopologyDescriptionUpdate.
+    pub const STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE: ApiKey = ApiKey(93);
     /// UnregisterController.
     pub const UNREGISTER_CONTROLLER: ApiKey = ApiKey(94);
 }
@@ -1072,6 +1078,26 @@ pub const API_INFO: &[ApiInfo] = &[
         controller: false,
     },
     ApiInfo {
+        key: ApiKey::STREAMS_GROUP_HEARTBEAT,
+        name: "StreamsGroupHeartbeat",
+        min_version: 0,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::STREAMS_GROUP_DESCRIBE,
+        name: "StreamsGroupDescribe",
+        min_version: 0,
+        max_version: 1,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
         key: ApiKey::DESCRIBE_SHARE_GROUP_OFFSETS,
         name: "DescribeShareGroupOffsets",
         min_version: 0,
@@ -1094,6 +1120,16 @@ pub const API_INFO: &[ApiInfo] = &[
     ApiInfo {
         key: ApiKey::DELETE_SHARE_GROUP_OFFSETS,
         name: "DeleteShareGroupOffsets",
+        min_version: 0,
+        max_version: 0,
+        first_flexible: 0,
+        zk_broker: false,
+        broker: true,
+        controller: false,
+    },
+    ApiInfo {
+        key: ApiKey::STREAMS_GROUP_TOPOLOGY_DESCRIPTION_UPDATE,
+        name: "StreamsGroupTopologyDescriptionUpdate",
         min_version: 0,
         max_version: 0,
         first_flexible: 0,
@@ -1203,8 +1239,11 @@ pub(crate) const API_SCHEMAS: &[&str] = &[
     include_str!("../../schemas/api_85_write_share_group_state.schema"),
     include_str!("../../schemas/api_86_delete_share_group_state.schema"),
     include_str!("../../schemas/api_87_read_share_group_state_summary.schema"),
+    include_str!("../../schemas/api_88_streams_group_heartbeat.schema"),
+    include_str!("../../schemas/api_89_streams_group_describe.schema"),
     include_str!("../../schemas/api_90_describe_share_group_offsets.schema"),
     include_str!("../../schemas/api_91_alter_share_group_offsets.schema"),
     include_str!("../../schemas/api_92_delete_share_group_offsets.schema"),
+    include_str!("../../schemas/api_93_streams_group_topology_description_update.schema"),
     include_str!("../../schemas/api_94_unregister_controller.schema"),
 ];

@@ -207,12 +207,18 @@ pub const MESSAGES: &[MessageEntry] = &[
     MessageEntry::of::<messages::DeleteShareGroupStateResponse>("messages", Some(86), false),
     MessageEntry::of::<messages::ReadShareGroupStateSummaryRequest>("messages", Some(87), true),
     MessageEntry::of::<messages::ReadShareGroupStateSummaryResponse>("messages", Some(87), false),
+    MessageEntry::of::<messages::StreamsGroupHeartbeatRequest>("messages", Some(88), true),
+    MessageEntry::of::<messages::StreamsGroupHeartbeatResponse>("messages", Some(88), false),
+    MessageEntry::of::<messages::StreamsGroupDescribeRequest>("messages", Some(89), true),
+    MessageEntry::of::<messages::StreamsGroupDescribeResponse>("messages", Some(89), false),
     MessageEntry::of::<messages::DescribeShareGroupOffsetsRequest>("messages", Some(90), true),
     MessageEntry::of::<messages::DescribeShareGroupOffsetsResponse>("messages", Some(90), false),
     MessageEntry::of::<messages::AlterShareGroupOffsetsRequest>("messages", Some(91), true),
     MessageEntry::of::<messages::AlterShareGroupOffsetsResponse>("messages", Some(91), false),
     MessageEntry::of::<messages::DeleteShareGroupOffsetsRequest>("messages", Some(92), true),
     MessageEntry::of::<messages::DeleteShareGroupOffsetsResponse>("messages", Some(92), false),
+    MessageEntry::of::<messages::StreamsGroupTopologyDescriptionUpdateRequest>("messages", Some(93), true),
+    MessageEntry::of::<messages::StreamsGroupTopologyDescriptionUpdateResponse>("messages", Some(93), false),
     MessageEntry::of::<messages::UnregisterControllerRequest>("messages", Some(94), true),
     MessageEntry::of::<messages::UnregisterControllerResponse>("messages", Some(94), false),
     MessageEntry::of::<metadata_records::RegisterBrokerRecord>("metadata_records", Some(0), false),
@@ -259,6 +265,18 @@ pub const MESSAGES: &[MessageEntry] = &[
     MessageEntry::of::<share_records::ShareSnapshotValue>("share_records", None, false),
     MessageEntry::of::<share_records::ShareUpdateKey>("share_records", None, false),
     MessageEntry::of::<share_records::ShareUpdateValue>("share_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupMetadataKey>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupMetadataValue>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupMemberMetadataKey>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupMemberMetadataValue>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupTargetAssignmentMetadataKey>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupTargetAssignmentMetadataValue>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupTargetAssignmentMemberKey>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupTargetAssignmentMemberValue>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupCurrentMemberAssignmentKey>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupCurrentMemberAssignmentValue>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupTopologyKey>("streams_records", None, false),
+    MessageEntry::of::<streams_records::StreamsGroupTopologyValue>("streams_records", None, false),
     MessageEntry::of::<transaction_records::TransactionLogKey>("transaction_records", None, false),
     MessageEntry::of::<transaction_records::TransactionLogValue>("transaction_records", None, false),
 ];
@@ -2939,6 +2957,390 @@ pub const ARRAYS: &[ArrayEntry] = &[
         least: &[least(0, 0, 24, 0), least(1, 1, 28, 0)],
     },
     ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "StreamsGroupHeartbeatRequest.ActiveTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "StreamsGroupHeartbeatRequest.StandbyTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "StreamsGroupHeartbeatRequest.WarmupTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "StreamsGroupHeartbeatRequest.ClientTags",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::KeyValue>(),
+        least: &[least(0, 1, 5, 2)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "StreamsGroupHeartbeatRequest.TaskOffsets",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TaskOffset>(),
+        least: &[least(0, 1, 15, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "StreamsGroupHeartbeatRequest.TaskEndOffsets",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TaskOffset>(),
+        least: &[least(0, 1, 15, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Topology.Subtopologies",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::Subtopology>(),
+        least: &[least(
+            0,
+            1,
+            55,
+            16 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<messages::streams_group_heartbeat_request::KeyValue>()
+                + size_of::<messages::streams_group_heartbeat_request::TopicInfo>()
+                + size_of::<String>()
+                + size_of::<messages::streams_group_heartbeat_request::KeyValue>()
+                + size_of::<messages::streams_group_heartbeat_request::TopicInfo>()
+                + size_of::<messages::streams_group_heartbeat_request::CopartitionGroup>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Subtopology.SourceTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Subtopology.SourceTopicRegex",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Subtopology.StateChangelogTopics",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TopicInfo>(),
+        least: &[least(0, 1, 15, 3 + size_of::<messages::streams_group_heartbeat_request::KeyValue>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Subtopology.RepartitionSinkTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Subtopology.RepartitionSourceTopics",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::TopicInfo>(),
+        least: &[least(0, 1, 15, 3 + size_of::<messages::streams_group_heartbeat_request::KeyValue>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "Subtopology.CopartitionGroups",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::CopartitionGroup>(),
+        least: &[least(0, 1, 10, 6)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatRequest",
+        field: "TopicInfo.TopicConfigs",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_request::KeyValue>(),
+        least: &[least(0, 1, 5, 2)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "StreamsGroupHeartbeatResponse.Status",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::Status>(),
+        least: &[least(0, 1, 4, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "StreamsGroupHeartbeatResponse.ActiveTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "StreamsGroupHeartbeatResponse.StandbyTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "StreamsGroupHeartbeatResponse.WarmupTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "StreamsGroupHeartbeatResponse.PartitionsByUserEndpoint",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::EndpointToPartitions>(),
+        least: &[least(
+            0,
+            1,
+            24,
+            11 + size_of::<messages::streams_group_heartbeat_response::TopicPartition>()
+                + size_of::<messages::streams_group_heartbeat_response::TopicPartition>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "EndpointToPartitions.ActivePartitions",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::TopicPartition>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupHeartbeatResponse",
+        field: "EndpointToPartitions.StandbyPartitions",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_heartbeat_response::TopicPartition>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeRequest",
+        field: "StreamsGroupDescribeRequest.GroupIds",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "StreamsGroupDescribeResponse.Groups",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::DescribedGroup>(),
+        least: &[
+            least(
+                0,
+                0,
+                137,
+                40 + size_of::<messages::streams_group_describe_response::KeyValue>()
+                    + size_of::<messages::streams_group_describe_response::TaskOffset>()
+                    + size_of::<messages::streams_group_describe_response::TaskOffset>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::Member>(),
+            ),
+            least(
+                1,
+                1,
+                140,
+                40 + size_of::<messages::streams_group_describe_response::KeyValue>()
+                    + size_of::<messages::streams_group_describe_response::TaskOffset>()
+                    + size_of::<messages::streams_group_describe_response::TaskOffset>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::TaskIds>()
+                    + size_of::<messages::streams_group_describe_response::Member>(),
+            ),
+        ],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "DescribedGroup.Members",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::Member>(),
+        least: &[least(
+            0,
+            1,
+            115,
+            38 + size_of::<messages::streams_group_describe_response::KeyValue>()
+                + size_of::<messages::streams_group_describe_response::TaskOffset>()
+                + size_of::<messages::streams_group_describe_response::TaskOffset>()
+                + size_of::<messages::streams_group_describe_response::TaskIds>()
+                + size_of::<messages::streams_group_describe_response::TaskIds>()
+                + size_of::<messages::streams_group_describe_response::TaskIds>()
+                + size_of::<messages::streams_group_describe_response::TaskIds>()
+                + size_of::<messages::streams_group_describe_response::TaskIds>()
+                + size_of::<messages::streams_group_describe_response::TaskIds>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Topology.Subtopologies",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::Subtopology>(),
+        least: &[least(
+            0,
+            1,
+            41,
+            9 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<messages::streams_group_describe_response::KeyValue>()
+                + size_of::<messages::streams_group_describe_response::TopicInfo>()
+                + size_of::<messages::streams_group_describe_response::KeyValue>()
+                + size_of::<messages::streams_group_describe_response::TopicInfo>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Subtopology.SourceTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Subtopology.RepartitionSinkTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Subtopology.StateChangelogTopics",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TopicInfo>(),
+        least: &[least(0, 1, 15, 3 + size_of::<messages::streams_group_describe_response::KeyValue>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Subtopology.RepartitionSourceTopics",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TopicInfo>(),
+        least: &[least(0, 1, 15, 3 + size_of::<messages::streams_group_describe_response::KeyValue>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Member.ClientTags",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::KeyValue>(),
+        least: &[least(0, 1, 5, 2)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Member.TaskOffsets",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TaskOffset>(),
+        least: &[least(0, 1, 15, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Member.TaskEndOffsets",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TaskOffset>(),
+        least: &[least(0, 1, 15, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Assignment.ActiveTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Assignment.StandbyTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "Assignment.WarmupTasks",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TaskIds>(),
+        least: &[least(0, 1, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopicInfo.TopicConfigs",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::KeyValue>(),
+        least: &[least(0, 1, 5, 2)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopologyDescription.Subtopologies",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TopologyDescriptionSubtopology>(),
+        least: &[least(
+            1,
+            1,
+            18,
+            5 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<messages::streams_group_describe_response::TopologyDescriptionNode>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopologyDescription.GlobalStores",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TopologyDescriptionGlobalStore>(),
+        least: &[least(
+            1,
+            1,
+            29,
+            8 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopologyDescriptionSubtopology.Nodes",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_describe_response::TopologyDescriptionNode>(),
+        least: &[least(1, 1, 14, 4 + size_of::<String>() + size_of::<String>() + size_of::<String>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopologyDescriptionNode.SourceTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(1, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopologyDescriptionNode.Stores",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(1, 1, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupDescribeResponse",
+        field: "TopologyDescriptionNode.Successors",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(1, 1, 2, 1)],
+    },
+    ArrayEntry {
         message: "DescribeShareGroupOffsetsRequest",
         field: "DescribeShareGroupOffsetsRequest.Groups",
         lazy: false,
@@ -3067,6 +3469,71 @@ pub const ARRAYS: &[ArrayEntry] = &[
         lazy: false,
         element_bytes: size_of::<messages::delete_share_group_offsets_response::DeleteShareGroupOffsetsResponseTopic>(),
         least: &[least(0, 0, 22, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyDescriptionUpdateRequest",
+        field: "TopologyDescription.Subtopologies",
+        lazy: false,
+        element_bytes: size_of::<
+            messages::streams_group_topology_description_update_request::TopologyDescriptionSubtopology,
+        >(),
+        least: &[least(
+            0,
+            0,
+            18,
+            5 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<messages::streams_group_topology_description_update_request::TopologyDescriptionNode>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyDescriptionUpdateRequest",
+        field: "TopologyDescription.GlobalStores",
+        lazy: false,
+        element_bytes: size_of::<
+            messages::streams_group_topology_description_update_request::TopologyDescriptionGlobalStore,
+        >(),
+        least: &[least(
+            0,
+            0,
+            29,
+            8 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<String>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyDescriptionUpdateRequest",
+        field: "TopologyDescriptionSubtopology.Nodes",
+        lazy: false,
+        element_bytes: size_of::<messages::streams_group_topology_description_update_request::TopologyDescriptionNode>(
+        ),
+        least: &[least(0, 0, 14, 4 + size_of::<String>() + size_of::<String>() + size_of::<String>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyDescriptionUpdateRequest",
+        field: "TopologyDescriptionNode.SourceTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 0, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyDescriptionUpdateRequest",
+        field: "TopologyDescriptionNode.Stores",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 0, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyDescriptionUpdateRequest",
+        field: "TopologyDescriptionNode.Successors",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 0, 2, 1)],
     },
     ArrayEntry {
         message: "RegisterBrokerRecord",
@@ -3217,6 +3684,151 @@ pub const ARRAYS: &[ArrayEntry] = &[
         lazy: false,
         element_bytes: size_of::<share_records::share_update_value::StateBatch>(),
         least: &[least(0, 0, 20, 0)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupMetadataValue",
+        field: "StreamsGroupMetadataValue.LastAssignmentConfigs",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_metadata_value::LastAssignmentConfig>(),
+        least: &[least(0, 0, 5, 2)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupMemberMetadataValue",
+        field: "StreamsGroupMemberMetadataValue.ClientTags",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_member_metadata_value::KeyValue>(),
+        least: &[least(0, 0, 5, 2)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTargetAssignmentMemberValue",
+        field: "StreamsGroupTargetAssignmentMemberValue.ActiveTasks",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_target_assignment_member_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTargetAssignmentMemberValue",
+        field: "StreamsGroupTargetAssignmentMemberValue.StandbyTasks",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_target_assignment_member_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTargetAssignmentMemberValue",
+        field: "StreamsGroupTargetAssignmentMemberValue.WarmupTasks",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_target_assignment_member_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupCurrentMemberAssignmentValue",
+        field: "StreamsGroupCurrentMemberAssignmentValue.ActiveTasks",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_current_member_assignment_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupCurrentMemberAssignmentValue",
+        field: "StreamsGroupCurrentMemberAssignmentValue.StandbyTasks",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_current_member_assignment_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupCurrentMemberAssignmentValue",
+        field: "StreamsGroupCurrentMemberAssignmentValue.WarmupTasks",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_current_member_assignment_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupCurrentMemberAssignmentValue",
+        field: "StreamsGroupCurrentMemberAssignmentValue.ActiveTasksPendingRevocation",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_current_member_assignment_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupCurrentMemberAssignmentValue",
+        field: "StreamsGroupCurrentMemberAssignmentValue.StandbyTasksPendingRevocation",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_current_member_assignment_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupCurrentMemberAssignmentValue",
+        field: "StreamsGroupCurrentMemberAssignmentValue.WarmupTasksPendingRevocation",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_current_member_assignment_value::TaskIds>(),
+        least: &[least(0, 0, 8, 5)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "StreamsGroupTopologyValue.Subtopologies",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_topology_value::Subtopology>(),
+        least: &[least(
+            0,
+            0,
+            55,
+            16 + size_of::<String>()
+                + size_of::<String>()
+                + size_of::<streams_records::streams_group_topology_value::TopicConfig>()
+                + size_of::<streams_records::streams_group_topology_value::TopicInfo>()
+                + size_of::<String>()
+                + size_of::<streams_records::streams_group_topology_value::TopicConfig>()
+                + size_of::<streams_records::streams_group_topology_value::TopicInfo>()
+                + size_of::<streams_records::streams_group_topology_value::CopartitionGroup>(),
+        )],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "Subtopology.SourceTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 0, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "Subtopology.SourceTopicRegex",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 0, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "Subtopology.StateChangelogTopics",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_topology_value::TopicInfo>(),
+        least: &[least(0, 0, 15, 3 + size_of::<streams_records::streams_group_topology_value::TopicConfig>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "Subtopology.RepartitionSinkTopics",
+        lazy: false,
+        element_bytes: size_of::<String>(),
+        least: &[least(0, 0, 2, 1)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "Subtopology.RepartitionSourceTopics",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_topology_value::TopicInfo>(),
+        least: &[least(0, 0, 15, 3 + size_of::<streams_records::streams_group_topology_value::TopicConfig>())],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "Subtopology.CopartitionGroups",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_topology_value::CopartitionGroup>(),
+        least: &[least(0, 0, 10, 6)],
+    },
+    ArrayEntry {
+        message: "StreamsGroupTopologyValue",
+        field: "TopicInfo.TopicConfigs",
+        lazy: false,
+        element_bytes: size_of::<streams_records::streams_group_topology_value::TopicConfig>(),
+        least: &[least(0, 0, 5, 2)],
     },
     ArrayEntry {
         message: "TransactionLogValue",

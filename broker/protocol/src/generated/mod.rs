@@ -17,4 +17,5 @@ pub mod principal;
 pub mod private_apis;
 pub mod private_messages;
 pub mod share_records;
+pub mod streams_records;
 pub mod transaction_records;

@@ -68,7 +68,7 @@ fn requests_and_the_api_table_agree() {
         }
         assert_eq!(api.key.info(), Some(api));
     }
-    assert_eq!(ApiKey(88).info(), None);
+    assert_eq!(ApiKey(200).info(), None);
     insta::assert_snapshot!(
         API_INFO
             .iter()

@@ -114,7 +114,7 @@ enum Command {
     /// Measures the time from sending a record until a consumer has read it.
     #[command(name = "e2e-latency", after_help = examples::E2E_LATENCY)]
     EndToEndLatency(EndToEndLatencyArgs),
-    /// Lists, describes and deletes consumer groups or share groups, and resets their offsets.
+    /// Lists, describes and deletes consumer, share and streams groups, and resets their offsets.
     #[command(after_help = examples::GROUPS)]
     Groups(GroupsArgs),
     /// Lists and describes transactions, and finds and aborts hanging transactions.

@@ -350,7 +350,7 @@ mod tests {
             (&*features, kraft_version),
             (r#"{"eligible.leader.replicas.version": 1, "transaction.version": 2}"#, Some(0))
         );
-        for feature in ["kraft.version=2", "streams.version=1", "metadata.version=21", "nonsense"] {
+        for feature in ["kraft.version=2", "streams.version=2", "metadata.version=21", "nonsense"] {
             let text = level(&[feature]).expect_err(feature).to_string();
             assert!(text.starts_with(&format!("--feature {feature}: ")), "{text}");
         }

@@ -8,6 +8,7 @@ use crate::{
     faults::{self, Kind},
     plan,
     planted::SeamBug,
+    queue,
 };
 
 /// How a seed is run.
@@ -27,6 +28,8 @@ pub(crate) struct How {
     pub(crate) has_late_requests: bool,
     /// Producers have several requests in flight.
     pub(crate) has_pipelining: bool,
+    /// A share group reads the topics. Needs the levels of Kafka 4.
+    pub(crate) has_share_group: bool,
     /// A broker loses power.
     pub(crate) has_power_loss: bool,
     /// On top of the other faults, one broker loses power, its partitions, or a bit of each.
@@ -51,13 +54,14 @@ pub(crate) struct How {
 
 impl How {
     /// The environment variables that select a kind of run for a replay.
-    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 14] {
+    pub(crate) fn switches(&mut self) -> [(&'static str, &mut bool); 15] {
         [
             ("KEDGE_SIMULATOR_KAFKA_4", &mut self.has_kafka_4),
             ("KEDGE_SIMULATOR_LATE_REQUESTS", &mut self.has_late_requests),
             ("KEDGE_SIMULATOR_MOVES", &mut self.has_moves),
             ("KEDGE_SIMULATOR_TRANSACTIONS", &mut self.has_transactions),
             ("KEDGE_SIMULATOR_PIPELINING", &mut self.has_pipelining),
+            ("KEDGE_SIMULATOR_SHARE_GROUP", &mut self.has_share_group),
             ("KEDGE_SIMULATOR_POWER_LOSS", &mut self.has_power_loss),
             ("KEDGE_SIMULATOR_DATA_LOSS", &mut self.has_data_loss),
             ("KEDGE_SIMULATOR_DAMAGE", &mut self.has_damage),
@@ -108,6 +112,9 @@ impl How {
         }
         if self.has_damage {
             properties += damage::PROPERTIES;
+        }
+        if self.has_share_group {
+            properties += &queue::properties();
         }
         if self.has_any_file_fault {
             properties += "log.segment.bytes=2000\nlog.index.interval.bytes=300\n";

@@ -15,6 +15,7 @@ use crate::check;
 const TYPES: [&str; 2] = ["Consumer", "Classic"];
 const STATES: [&str; 7] =
     ["PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling"];
+const STREAMS_STATES: [&str; 6] = ["Stable", "Dead", "Empty", "Assigning", "Reconciling", "NotReady"];
 
 /// A group of the list. What its broker was too old to tell is `Unknown`.
 #[derive(Debug)]
@@ -37,6 +38,11 @@ impl Columns {
         // Kafka reads them in this order too.
         let types = types.map(|text| values(text, "types", &TYPES)).transpose()?;
         Ok(Columns { types, states: states.map(|text| values(text, "state", &STATES)).transpose()? })
+    }
+
+    /// From the value of `--state`, for streams groups.
+    pub(super) fn of_streams(states: Option<&str>) -> Result<Columns, ToolError> {
+        Ok(Columns { types: None, states: states.map(|text| values(text, "state", &STREAMS_STATES)).transpose()? })
     }
 
     /// Names alone, or a table if there is a column beside them.
@@ -100,8 +106,8 @@ pub(crate) async fn listed(client: &mut AdminClient, protocol_types: &[&str]) ->
     };
     let listed = |(name, (group_type, state)): (String, (String, String))| Listed {
         name,
-        group_type: if group_type == "share" { "Share" } else { known(&TYPES, &group_type) },
-        state: known(&STATES, &state),
+        group_type: known(&[TYPES, ["Share", "Streams"]].concat(), &group_type),
+        state: known(&[&STATES[..], &STREAMS_STATES].concat(), &state),
     };
     Ok(groups.into_iter().map(listed).collect())
 }

@@ -14,7 +14,7 @@ use kedge_protocol::{
 use super::{
     super::{ToolError, read_text},
     EARLIEST, GroupsArgs, LATEST, Offsets, TopicPartition, committed, described, is_coordinator_elsewhere, log_offsets,
-    named_topic, partitions_of, share,
+    named_topic, partitions_of, share, streams,
 };
 use crate::check;
 
@@ -56,20 +56,32 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
     let mut planned: Vec<(String, Offsets)> = Vec::new();
     let mut of_topics = None;
     for group in args.groups(client).await? {
-        let state = match args.share {
-            true => share::described(client, &group).await?.map_or("Dead".to_owned(), |it| it.group_state),
-            false => described(client, &group).await?.group_state,
+        let of_streams = if args.streams { Some(streams::existing(client, &group).await?) } else { None };
+        let doomed = of_streams.as_ref().map_or(Ok(Vec::new()), |group| streams::doomed_topics(args, group))?;
+        let state = match &of_streams {
+            Some(described) => described.group_state.clone(),
+            None if args.share => {
+                share::described(client, &group).await?.map_or("Dead".to_owned(), |it| it.group_state)
+            }
+            None => described(client, &group).await?.group_state,
         };
         if !matches!(state.as_str(), "Empty" | "Dead") {
-            text.push_str(&format!(
-                "\nError: Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}.\n"
-            ));
+            let why = format!(
+                "Assignments can only be reset if the group '{group}' is inactive, but the current state is {state}."
+            );
+            if args.streams && !args.all_groups {
+                return Err(ToolError(why));
+            }
+            text.push_str(&format!("\nError: {why}\n"));
             continue;
         }
         let mut named = match &by_file {
             Some(by_file) => by_file.get(&group).cloned().unwrap_or_default(),
             None if args.share && state == "Dead" => Offsets::new(),
             None if args.share => share::start_offsets(client, &group).await?,
+            None if let Some(described) = of_streams.as_ref().filter(|_| args.all_topics) => {
+                streams::input_offsets(client, described).await?
+            }
             None => committed(client, &group).await?,
         };
         if by_file.is_some() && named.is_empty() {
@@ -91,6 +103,7 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
             share::alter(client, &group, &offsets).await?;
         } else if args.execute {
             commit(client, &group, &offsets).await?;
+            eprint!("{}", streams::delete_internal_topics(client, doomed).await?);
         }
         planned.push((group, offsets));
     }

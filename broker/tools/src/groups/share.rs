@@ -19,13 +19,12 @@ use kedge_protocol::{
     },
 };
 
-use super::{GroupsArgs, NamedTopic, Offsets, Shown, TopicPartition, is_coordinator_elsewhere};
+use super::{
+    GroupsArgs, NamedTopic, Offsets, Shown, TopicPartition, is_coordinator_elsewhere,
+    table::{self, Column, GROUP},
+};
 use crate::{ToolError, check, refusal};
 
-/// A column's title, its least width, and whether it is shown only with `--verbose`.
-type Column = (&'static str, usize, bool);
-
-const GROUP: Column = ("GROUP", 15, false);
 const OFFSET_COLUMNS: [Column; 6] = [
     GROUP,
     ("TOPIC", 15, false),
@@ -52,15 +51,9 @@ const MEMBER_COLUMNS: [Column; 7] = [
     ("ASSIGNMENT", 0, false),
 ];
 
-/// An empty line, the titles and the rows. The last column is not padded.
+/// As Kafka's script prints it, after an empty line.
 fn table<const N: usize>(columns: [Column; N], rows: Vec<[String; N]>, is_verbose: bool) -> String {
-    let width = |index: usize| rows.iter().map(|row| row[index].chars().count()).fold(columns[index].1, usize::max);
-    let widths: [usize; N] = std::array::from_fn(|index| if index + 1 < N { width(index) } else { 0 });
-    let line = |row: &[String; N]| {
-        let shown = (0..N).filter(|index| is_verbose || !columns[*index].2);
-        format!("\n{}", Vec::from_iter(shown.map(|index| format!("{:<1$}", row[index], widths[index]))).join(" "))
-    };
-    [&columns.map(|(title, ..)| title.to_owned())].into_iter().chain(&rows).map(line).collect::<String>() + "\n"
+    format!("\n{}", table::table(columns, rows, is_verbose))
 }
 
 /// None if there is no share group with this ID.

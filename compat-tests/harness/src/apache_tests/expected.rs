@@ -21,7 +21,7 @@ pub enum Kind {
     Limit,
     /// The test works only with a broker in its own JVM.
     Jvm,
-    /// The test is not run, because its result depends on timing or chance, or because it needs share or streams groups.
+    /// The test is not run, because its result depends on timing or chance.
     NotRun,
 }
 

@@ -42,7 +42,7 @@ fn their_options_work() {
         "7 out of 7 operation(s) failed",
     );
     assert!(!has_group_version());
-    let refused = features("upgrade --feature streams.version=1");
+    let refused = features("upgrade --feature future.version=1");
     assert!(refused.stdout.contains("kedge features upgrade --release-version 4.4"), "{}", refused.stdout);
     expect("FeatureCommand", "--bootstrap-server SERVERS upgrade --feature group.version=1", "was upgraded to 1");
     wait_for("the higher level", has_group_version);

@@ -20,3 +20,4 @@ mod pipelining;
 mod reassign;
 mod share_groups;
 mod stock_tools;
+mod streams_groups;

@@ -1,16 +1,20 @@
 //! Share groups with the consumer and the tools of Apache Kafka 4.4.
 
-use std::{io::Write, net::TcpStream};
+use std::{io::Write, net::TcpStream, time::Duration};
 
 use kedge_harness::{
-    Kedge, SOON, bootstrap_of, combined_configs,
+    Kedge, SOON, bootstrap_of,
+    cluster::with_all,
+    combined_configs,
+    load::client_source,
+    secured::{Credentials, STANDARD_AUTHORIZER},
     tools::{produce_lines, run_tool},
-    topics::{all_in_sync, create_in_sync},
+    topics::{all_in_sync, create_in_sync, wait_for_preferred_leaders},
     wait_for, wire,
     work_queue::WorkQueue,
 };
 use kedge_protocol::{Request, Uuid, messages::*};
-use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, TestSite};
+use kedge_real_parts::{ClassPath, JavaTool, KafkaConfig, Properties, Python, TestSite};
 
 #[test]
 fn no_job_is_skipped_or_accepted_twice_when_brokers_fail() {
@@ -38,17 +42,15 @@ fn no_job_is_skipped_or_accepted_twice_when_brokers_fail() {
     queue.verify();
     queue.verify_dead_letters();
 
+    // Both tools name the coordinator, which moves once more when its preferred replica is elected.
+    wait_for_preferred_leaders(&bootstrap, "__consumer_offsets", SOON);
     let ours = |line: &str| run_tool(&site, &bootstrap, &format!("groups --share {line}"));
     let theirs = |line: &str| {
         let tool = JavaTool::new(&site, "org.apache.kafka.tools.consumer.group.ShareGroupCommand");
         let line = format!("--bootstrap-server {bootstrap} {line}");
         tool.of_version(ClassPath::Kafka4_4_0).args(line.split(' ')).run().unwrap().success().unwrap()
     };
-    assert_eq!(
-        ours("--list"),
-        "jobs
-"
-    );
+    assert_eq!(ours("--list"), "jobs\n");
     ours("--group jobs --topic jobs:2 --reset-offsets --to-offset 5 --execute");
     for line in ["--group jobs --describe --verbose", "--group jobs --describe --state"] {
         assert_eq!(ours(line), theirs(line));
@@ -60,6 +62,48 @@ fn no_job_is_skipped_or_accepted_twice_when_brokers_fail() {
     assert!(ours("--group jobs --describe").contains("has no offset information"));
     assert!(theirs("--group jobs --delete").contains("was successful"));
     assert_eq!(ours("--list"), "");
+}
+
+#[test]
+fn librdkafka_works_with_the_least_permissions_on_a_secured_cluster() {
+    let site = TestSite::new("share_secured").unwrap();
+    let credentials = Credentials::new(&site);
+    let secure = |config: KafkaConfig| {
+        let controller = config.address_of("CONTROLLER");
+        let config = credentials.secure_broker(config);
+        let of_broker = format!("PLAINTEXT://{},SECURE://{}", config.bootstrap(), config.address_of("SECURE"));
+        with_all(
+            config,
+            &credentials
+                .every_mechanism("secure", r#"username="node" password="planted-hare" user_node="planted-hare""#),
+        )
+        .with("listeners", format!("{of_broker},CONTROLLER://{controller}"))
+        .with("advertised.listeners", of_broker)
+        .with("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SECURE:SASL_SSL,CONTROLLER:PLAINTEXT")
+        .with("authorizer.class.name", STANDARD_AUTHORIZER)
+    };
+    let configs = Vec::from_iter(combined_configs(&site, &Properties::new()).into_iter().map(secure));
+    let secured = configs[0].address_of("SECURE");
+    let nodes = Kedge::start_all(&site, configs);
+    let tool = |line: &str| run_tool(&site, &bootstrap_of(&nodes), line);
+    for user in ["alice", "bob"] {
+        tool(&format!("configs --alter --user {user} --add-config SCRAM-SHA-256=[password=planted-{user}]"));
+        tool(&format!("acls --add --allow-principal User:{user} --operation Read --topic jobs"));
+    }
+    tool("acls --add --allow-principal User:alice --operation Read --group workers");
+    tool("configs --alter --group workers --add-config share.auto.offset.reset=earliest");
+    create_in_sync(&bootstrap_of(&nodes), "jobs", (3, 3), &[]);
+    let lines: String = (0..90).map(|key| format!("{key}\t{key}\n")).collect();
+    produce_lines(&site, &bootstrap_of(&nodes), "--topic jobs --property parse.key=true", &lines);
+
+    let work = |user: &str| {
+        let args = [&secured, &credentials.path("ca.pem"), user, &format!("planted-{user}"), "90"];
+        Python::run(&site, &client_source("share_member.py"), args, SOON).unwrap().success().unwrap()
+    };
+    assert!(work("bob").contains("GROUP_AUTHORIZATION_FAILED"));
+    assert_eq!(work("alice"), format!("{:?}\n", Vec::from_iter(0..90)));
+    let described = tool("groups --share --describe --group workers");
+    assert_eq!(described.lines().filter(|line| line.ends_with(" 0")).count(), 3, "{described}");
 }
 
 /// A member of the group `g` that reads both partitions of `jobs`, one record at a time.
@@ -99,15 +143,14 @@ impl Member {
         member
     }
 
-    /// Fetches a record and accepts it, with a request each. Returns its partition and its offset.
-    fn work(&mut self) -> (i32, i64) {
+    fn fetch(&mut self, max_wait_ms: i32) -> ShareFetchResponse {
         let (group_id, member_id, topic_id) = (Some("g".to_owned()), Some(self.id.to_owned()), self.topic_id);
         let partition = |partition_index| share_fetch_request::FetchPartition { partition_index, ..Default::default() };
         let fetched = self.call(&ShareFetchRequest {
-            group_id: group_id.clone(),
-            member_id: member_id.clone(),
+            group_id,
+            member_id,
             share_session_epoch: self.session_epoch,
-            max_wait_ms: 1_000,
+            max_wait_ms,
             min_bytes: 1,
             max_records: 1,
             batch_size: 1,
@@ -116,6 +159,13 @@ impl Member {
             ..Default::default()
         });
         self.session_epoch += 1;
+        fetched
+    }
+
+    /// Fetches a record and accepts it, with a request each. Returns its partition and its offset.
+    fn work(&mut self) -> (i32, i64) {
+        let (group_id, member_id, topic_id) = (Some("g".to_owned()), Some(self.id.to_owned()), self.topic_id);
+        let fetched = self.fetch(1_000);
         let partitions = fetched.responses.iter().flat_map(|topic| &topic.partitions);
         let mut found =
             partitions.filter_map(|it| Some((it.partition_index, it.acquired_records.first()?.first_offset)));
@@ -182,4 +232,44 @@ fn partitions_take_turns_and_a_new_group_does_not_inherit_the_position_of_a_dele
     let mut printed = [consume("--max-messages 30 --reject"), consume("--max-messages 70")].concat();
     printed.sort_by_key(|line| line.split('\t').next().unwrap().parse::<u8>().unwrap());
     assert_eq!(printed, Vec::from_iter(lines.lines()));
+}
+
+#[test]
+fn a_member_that_fetches_rarely_gets_records_and_one_beyond_its_quota_locks_none() {
+    let site = TestSite::new("share_quota").unwrap();
+    let config = KafkaConfig::kraft_combined(&site, 1).unwrap().with("quota.window.num", 2);
+    let node = Kedge::start(&site, config);
+    let bootstrap = node.bootstrap();
+    create_in_sync(&bootstrap, "jobs", (2, 1), &[]);
+    let lines: String = (0..400).map(|key| format!("{key}\tjob\n")).collect();
+    produce_lines(&site, &bootstrap, "--topic jobs --property parse.key=true", &lines);
+    run_tool(&site, &bootstrap, "configs --alter --group g --add-config share.auto.offset.reset=earliest");
+    let acquired = |fetched: &ShareFetchResponse| {
+        let partitions = fetched.responses.iter().flat_map(|topic| &topic.partitions);
+        Vec::from_iter(
+            partitions
+                .flat_map(|it| it.acquired_records.iter().map(|records| (it.partition_index, records.first_offset))),
+        )
+    };
+    let mut member = Member::join(&bootstrap, "rare");
+    let mut got = Vec::from_iter((0..4).map(|_| member.work()));
+
+    // The leader's lease has ended by then, on both partitions.
+    std::thread::sleep(Duration::from_millis(600));
+    let next = acquired(&member.fetch(0));
+    assert_eq!(next.len(), 1);
+    got.extend(next);
+
+    run_tool(&site, &bootstrap, "configs --alter --client test --add-config consumer_byte_rate=1000");
+    wait_for("a throttled fetch", || {
+        let fetched = member.fetch(0);
+        got.extend(acquired(&fetched));
+        fetched.throttle_time_ms > 0 && acquired(&fetched).is_empty()
+    });
+    run_tool(&site, &bootstrap, "configs --alter --client test --delete-config consumer_byte_rate");
+    got.extend((0..4).map(|_| member.work()));
+    got.sort();
+    for partition in [0, 1] {
+        assert!(got.iter().filter(|it| it.0 == partition).zip(0..).all(|(it, offset)| it.1 == offset), "{got:?}");
+    }
 }

@@ -13,6 +13,8 @@ mod long_chaos;
 #[cfg(feature = "long")]
 mod long_disk_faults;
 #[cfg(feature = "long")]
+mod long_groups;
+#[cfg(feature = "long")]
 mod long_lost_replica;
 #[cfg(feature = "long")]
 mod long_network_faults;

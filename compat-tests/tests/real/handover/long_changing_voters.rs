@@ -154,19 +154,17 @@ fn apache_kafka_continues_a_dynamic_quorum_and_removed_voters_do_not_block_its_u
     let mut apache = quorum.configs[&3003].clone().with_version(NEWEST).start().unwrap();
     create_on_brokers(&broker.bootstrap(), "under-apache", &[1], &[]);
     watched.assert_nothing_is_lost(&broker.bootstrap());
-    // A Kedge broker follows Apache Kafka's dynamic quorum too. Its registration would block the upgrade.
+    // A Kedge broker follows Apache Kafka's dynamic quorum too, and its upgrade of all features.
     let config = with_bootstrap_servers(KafkaConfig::kraft_broker(&site, 2, "").unwrap(), &controllers);
     let mut kedge_broker = Kedge::start(&site, config);
     assert_eq!(kraft_version(&site, &kedge_broker.bootstrap()), "1");
-    kedge_broker.stop();
-    let unregister = ["cluster", "unregister", "--bootstrap-server", &broker.bootstrap(), "--id", "2"];
-    KedgeProcess::run(&site, unregister, SOON).unwrap().success().unwrap();
     apache_features(&site, &broker.bootstrap(), &["upgrade", "--release-version", "4.4"]);
     apache.stop().unwrap();
 
-    let mut kedge = Kedge::spawn_formatted(&site, quorum.configs[&3003].clone());
-    assert!(!kedge.process.wait_for_exit(SOON).unwrap().success());
-    assert_eq!(kedge.process.log_lines(&["streams.version", "Nothing was changed"]).unwrap().len(), 1);
+    let _controller = Kedge::start_formatted(&site, quorum.configs[&3003].clone());
+    create_on_brokers(&kedge_broker.bootstrap(), "under-kedge", &[1, 2], &[]);
+    watched.assert_nothing_is_lost(&broker.bootstrap());
+    kedge_broker.stop();
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! A cluster that Apache Kafka 4.4 has created, with its default levels except that of streams groups, changes between the
-//! two programs. It has one controller, and the brokers have `min.insync.replicas=2`.
+//! A cluster that Apache Kafka 4.4 has created, with its default levels, changes between the two programs.
+//! It has one controller, and the brokers have `min.insync.replicas=2`.
 
 use std::fs;
 
@@ -9,6 +9,7 @@ use kedge_harness::{
     handover::Handover,
     load::client_source,
     node::Node,
+    tally::Tally,
     tools::{produce_lines, run_tool, try_tool},
     topics::{all_in_sync, create_in_sync, create_on_brokers},
     wait_for,
@@ -32,8 +33,7 @@ fn created_by_apache(name: &str) -> Handover {
     configs.extend((1..=3).map(|id| KafkaConfig::kraft_broker(&site, id, &voters).unwrap()));
     let start = |config| {
         let config = with_all(config, &properties).with_version(APACHE);
-        let line =
-            format!("format -t {TEST_CLUSTER_ID} -c {} --feature streams.version=0", config.write().unwrap().display());
+        let line = format!("format -t {TEST_CLUSTER_ID} -c {}", config.write().unwrap().display());
         JavaTool::storage(&site).of_version(APACHE).args(line.split(' ')).run().unwrap().success().unwrap();
         Node::Apache(config.start_without_waiting().unwrap())
     };
@@ -104,15 +104,19 @@ fn old_and_new_producers_keep_their_transactions_while_the_programs_and_the_leve
 }
 
 #[test]
-fn a_share_group_keeps_its_state_while_the_programs_change() {
-    let mut cluster = created_by_apache("kafka_4_share_groups");
+fn a_share_group_and_a_streams_group_go_on_while_the_programs_change() {
+    let mut cluster = created_by_apache("kafka_4_groups");
     let mut queue = WorkQueue::start(&cluster.site.clone(), &cluster.bootstrap());
+    let mut tally = Tally::start(&cluster.site.clone(), &cluster.bootstrap());
     queue.go_on();
+    tally.go_on();
     for id in [1, 2, CONTROLLER, 3, 1, CONTROLLER, 2, 3] {
         replace(&mut cluster, id);
         queue.go_on();
+        tally.go_on();
     }
     queue.verify();
+    tally.verify();
 }
 
 #[test]

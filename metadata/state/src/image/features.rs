@@ -4,7 +4,7 @@ use imbl::OrdMap;
 
 use crate::{
     MetadataLogId, MetadataVersion,
-    metadata_version::{ELR_VERSION_FEATURE, GROUP_VERSION_FEATURE, SHARE_VERSION_FEATURE},
+    metadata_version::{ELR_VERSION_FEATURE, GROUP_VERSION_FEATURE, SHARE_VERSION_FEATURE, STREAMS_VERSION_FEATURE},
 };
 
 /// The state of the cluster's migration, as Kafka stores it (ZkMigrationStateRecord). The numbers of MIGRATION and PRE_MIGRATION look
@@ -88,6 +88,11 @@ impl FeaturesImage {
     /// Whether a share group can have a dead-letter queue.
     pub fn has_dead_letter_queues(&self) -> bool {
         self.level(SHARE_VERSION_FEATURE) >= 2
+    }
+
+    /// Whether streams groups are enabled.
+    pub fn has_streams_groups(&self) -> bool {
+        self.level(STREAMS_VERSION_FEATURE) >= 1
     }
 
     /// Whether `group.version` is finalized, which enables the consumer protocol.

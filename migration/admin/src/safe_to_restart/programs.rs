@@ -81,7 +81,7 @@ mod tests {
         let excluded = [16, 17, 33, 34].map(|level| excludes_handover(METADATA_VERSION_FEATURE, level));
         assert_eq!(excluded, [true, false, false, true]);
         assert_eq!([1, 2].map(|level| excludes_handover(KRAFT_VERSION_FEATURE, level)), [false, true]);
-        assert_eq!([0, 1].map(|level| excludes_handover("streams.version", level)), [false, true]);
+        assert_eq!([1, 2].map(|level| excludes_handover("streams.version", level)), [false, true]);
         assert!(!excludes_handover("group.version", 1));
     }
 

@@ -293,7 +293,7 @@ fn run(
     let outcome = driver.run();
     let summary = driver.journal().and_then(|journal| report::write(settings, procedure, &journal).map_err(failed));
     let (exit, message) = match outcome? {
-        // A move is complete without the new features, which close the way back.
+        // A move is complete without the new features, which cannot be lowered again.
         outcome @ (Outcome::Complete | Outcome::NeedsApproval(StepName::UpgradeFeatures)) if change.is_some() => {
             (Exit::Success, driver.finish_rolling(outcome)?)
         }

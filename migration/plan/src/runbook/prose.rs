@@ -82,8 +82,9 @@ impl Runbook<'_> {
                  {CLEAN_SHUTDOWN}"
             ),
             S::UpgradeFeatures => &format!(
-                "**After this step, you cannot [return to Kedge](#return-to-kedge).** Wait until you trust the new nodes, and \
-                 replace {EXAMPLE_RELEASE} with your version of Apache Kafka."
+                "**After this step, you cannot return to Apache Kafka 3 or Kedge 0.2.0.** With a release up to 4.4, the nodes can \
+                 still switch back to Kedge, as `docs/apache-4.md` describes. Wait until you trust the new nodes, and replace \
+                 {EXAMPLE_RELEASE} with your version of Apache Kafka."
             ),
             S::CheckBrokers => {
                 "Apache Kafka 4 rejects clients older than Kafka 2.1. `docs/offline.md` shows how to find them. These \
@@ -175,6 +176,9 @@ impl Runbook<'_> {
             self.number(end),
             end.name
         ));
+        if end.name == StepName::UpgradeFeatures && self.layout.route != Route::Apache {
+            self.say("After that step, start Kedge with each node's file for Apache Kafka 4 instead, as `docs/apache-4.md` describes.");
+        }
         if end.name == StepName::Finalize && self.layout.route == Route::Apache {
             self.say("The exception: once you have released ZooKeeper, take every broker out of migration mode first.");
         }

@@ -289,7 +289,7 @@ fn an_operation_that_the_cluster_does_not_allow_is_refused() {
         (Change::Upgrade, |survey, _| runs(survey, 2, Some(Program::Kedge("0.1.0 (commit a)".into()))), "0.2.0 first"),
         (TO_APACHE, |_, cluster| cluster.status.phase = Phase::Dual, "still uses ZooKeeper"),
         (TO_APACHE, |_, cluster| cluster.nodes.get_mut(&3).unwrap().voter_address = None, "two voters"),
-        (TO_KEDGE, |_, cluster| cluster.unsupported_features.push("streams.version".into()), "streams.version"),
+        (TO_KEDGE, |_, cluster| cluster.unsupported_features.push("future.version".into()), "future.version"),
         (TO_KEDGE, |survey, _| runs(survey, 1, Some(Program::ApacheKafka(Some((3, 9))))), "Apache Kafka 3.9"),
     ];
     for (change, edit, reason) in cases {

@@ -45,8 +45,8 @@ pub(super) fn config_keys(output: &str) -> impl Iterator<Item = &str> {
 }
 
 impl Driver<'_> {
-    /// Whether Kedge runs this node, or could run it again.
-    pub(super) fn may_run_kedge(&self, id: BrokerId) -> bool {
+    /// Whether the node keeps its `kedge.*` settings. One that ends on Apache Kafka does not, and Kedge can replace it without them.
+    pub(super) fn keeps_kedge_keys(&self, id: BrokerId) -> bool {
         let is_upgraded = self.procedure.position(StepName::UpgradeFeatures).is_some();
         let is_replaced = is_upgraded && self.procedure.setup_before_clean_up(id) == Setup::Apache4;
         !is_replaced && !self.procedure.has_apache_controllers()
@@ -67,7 +67,7 @@ impl Driver<'_> {
         let commands = commands::current(self.settings, self.procedure);
         self.try_to_delete(commands.delete_canary(), &format!("the topic {}", canary::TOPIC))?;
         let brokers = self.procedure.nodes.iter().filter(|(_, node)| node.is_broker()).map(|(id, _)| Some(*id));
-        let keeps_kedge_keys = self.may_run_kedge(self.hosts.first_broker());
+        let keeps_kedge_keys = self.keeps_kedge_keys(self.hosts.first_broker());
         let mut configs = String::new();
         for broker in brokers.chain([None]) {
             let output = self.kedge(&commands.describe_configs(broker).arguments())?;

@@ -220,7 +220,7 @@ impl Driver<'_> {
         }
         text.extend(self.hosts.advice()?.map(|advice| advice + "\n"));
         if outcome == Outcome::NeedsApproval(StepName::UpgradeFeatures) {
-            text += "The nodes can still return to their former program. To give that up for the features of Apache Kafka 4, add: \
+            text += "The cluster keeps its feature levels. To raise them to those of Apache Kafka 4 for good, add: \
                 --approve upgrade-features\n";
         }
         Ok(text.trim_end().to_owned())

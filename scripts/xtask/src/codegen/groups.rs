@@ -51,6 +51,7 @@ fn title(group: &str) -> &'static str {
         "control_records" => "Records that control batches carry.",
         "group_records" => "Keys and values of `__consumer_offsets`.",
         "share_records" => "The keys and values of share groups, in `__consumer_offsets` and `__share_group_state`.",
+        "streams_records" => "The keys and values of streams groups in `__consumer_offsets`.",
         "transaction_records" => "Keys and values of `__transaction_state`.",
         "consumer_protocol" => "What consumers put into the opaque fields of the classic group protocol.",
         "headers" => "Request and response headers.",

@@ -93,6 +93,7 @@ fn group_of(path: &Path) -> Result<&'static str, String> {
         "control_records" => "control_records",
         "group_records" => "group_records",
         "share_records" => "share_records",
+        "streams_records" => "streams_records",
         "transaction_records" => "transaction_records",
         "consumer_protocol" => "consumer_protocol",
         "headers" => "headers",

@@ -1,31 +1,20 @@
 //! ShareGroupDescribe (key 77), version 1.
-//!
-//! A group is refused as a whole to a client that may not describe one of its topics. It is answered once, however often it is named.
 
 use std::{collections::BTreeSet, sync::Arc};
 
 use kedge_coordinator::groups::{
-    consumer::by_topic,
+    consumer::{Refusal, by_topic},
     group::Group,
     share::{ASSIGNOR_NAME, ShareMember},
 };
 use kedge_metadata_state::Image;
-use kedge_net::{
-    context::{Operation, RequestContext, Resource},
-    dispatch::Answer,
-};
-use kedge_protocol::{
-    ErrorCode,
-    messages::{
-        ShareGroupDescribeRequest, ShareGroupDescribeResponse,
-        share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions},
-    },
+use kedge_net::{context::RequestContext, dispatch::Answer};
+use kedge_protocol::messages::{
+    ShareGroupDescribeRequest, ShareGroupDescribeResponse,
+    share_group_describe_response::{Assignment, DescribedGroup, Member, TopicPartitions},
 };
 
-use crate::{
-    handlers::describe_groups::{authorized_operations, why_not_found},
-    services::Broker,
-};
+use crate::{handlers::describe_groups_of_type::Describing, services::Broker};
 
 pub(crate) async fn handle(
     broker: Arc<Broker>,
@@ -33,33 +22,25 @@ pub(crate) async fn handle(
     request: ShareGroupDescribeRequest,
 ) -> Answer<ShareGroupDescribeResponse> {
     let image = broker.image.load().image;
-    let describe = |group_id: &String| {
-        super::admit(&broker, &context, Operation::Describe, Some(group_id))?;
-        if group_id.is_empty() {
-            return Err(ErrorCode::INVALID_GROUP_ID);
-        }
-        let found = broker.groups.read_group(group_id, |group| to_described(group?, &image))?;
-        let mut group = found.ok_or(ErrorCode::GROUP_ID_NOT_FOUND)?;
-        let topics = group.members.iter().flat_map(|member| &member.assignment.topic_partitions);
-        let names: BTreeSet<&String> = topics.map(|topic| &topic.topic_name).collect();
-        if !names.into_iter().all(|name| context.authorize(Operation::Describe, Resource::Topic(name))) {
-            return Err(ErrorCode::TOPIC_AUTHORIZATION_FAILED);
-        }
-        if request.include_authorized_operations {
-            group.authorized_operations = authorized_operations(&context, &image, group_id);
-        }
-        Ok(group)
+    let describing = Describing {
+        broker: &broker,
+        context: &context,
+        group_type: "share",
+        is_enabled: image.features.has_share_groups(),
+        include_authorized_operations: request.include_authorized_operations,
     };
-    let mut named = BTreeSet::new();
-    let groups = request.group_ids.iter().filter(|group_id| named.insert(*group_id)).map(|group_id| {
-        let refused = |error: ErrorCode| {
-            let is_missing = error == ErrorCode::GROUP_ID_NOT_FOUND;
-            let error_message = is_missing.then(|| why_not_found(&broker, group_id, "share"));
-            DescribedGroup { error_code: error.0, error_message, ..Default::default() }
-        };
-        DescribedGroup { group_id: group_id.clone(), ..describe(group_id).unwrap_or_else(refused) }
+    let found = describing.each(&request.group_ids, |group| to_described(group, &image), topics_of);
+    let groups = found.map(|(group_id, found)| match found {
+        Ok((group, authorized_operations)) => DescribedGroup { group_id, authorized_operations, ..group },
+        Err(Refusal(code, error_message)) => {
+            DescribedGroup { group_id, error_code: code.0, error_message, ..Default::default() }
+        }
     });
     ShareGroupDescribeResponse { groups: groups.collect(), ..Default::default() }.into()
+}
+
+fn topics_of(group: &DescribedGroup) -> BTreeSet<&String> {
+    group.members.iter().flat_map(|member| &member.assignment.topic_partitions).map(|topic| &topic.topic_name).collect()
 }
 
 fn to_described(group: &Group, image: &Image) -> Option<DescribedGroup> {

@@ -24,18 +24,8 @@ const MEMBER_ID_BYTES_MAX: usize = 36;
 
 /// Adds the APIs, in all their versions. They are listed only while share groups are enabled.
 pub(super) fn serve(table: &mut ApiTable, broker: &Arc<Broker>) {
-    macro_rules! serve {
-        ($($request:ty => $handler:path,)*) => {
-            $(
-                let services = broker.clone();
-                let versions = <$request>::MIN_VERSION..=<$request>::MAX_VERSION;
-                table.serve(versions, move |context, request: $request| $handler(services.clone(), context, request));
-            )*
-            let image = broker.image.clone();
-            table.list_only_while(move || image.load().image.features.has_share_groups(), [$(<$request>::KEY),*]);
-        };
-    }
-    serve! {
+    serve_with_feature! {
+        table, broker, has_share_groups,
         ShareGroupHeartbeatRequest => heartbeat::handle,
         ShareGroupDescribeRequest => describe::handle,
         ShareFetchRequest => fetch::handle,

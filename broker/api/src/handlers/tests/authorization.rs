@@ -92,7 +92,9 @@ fn group() -> String {
 fn samples() -> BTreeMap<ApiKey, Vec<Sample>> {
     let mut samples: BTreeMap<ApiKey, Vec<Sample>> = BTreeMap::new();
     for (key, sample) in
-        [records(), groups(), share_groups(), transactions(), administration(), between_nodes()].into_iter().flatten()
+        [records(), groups(), share_groups(), streams_groups(), transactions(), administration(), between_nodes()]
+            .into_iter()
+            .flatten()
     {
         samples.entry(key).or_default().push(sample);
     }
@@ -210,6 +212,17 @@ fn groups() -> Vec<(ApiKey, Sample)> {
         }),
         one(InitProducerIdRequest { transactional_id: None, ..Default::default() }),
         one(InitProducerIdRequest { transactional_id: Some("t".to_owned()), ..Default::default() }),
+    ]
+}
+
+fn streams_groups() -> Vec<(ApiKey, Sample)> {
+    use streams_group_heartbeat_request::{Subtopology, Topology};
+    let subtopologies = vec![Subtopology { source_topics: vec![orders()], ..Default::default() }];
+    let topology = Some(Topology { epoch: 0, subtopologies });
+    vec![
+        one(StreamsGroupHeartbeatRequest { group_id: group(), topology, ..Default::default() }),
+        one(StreamsGroupDescribeRequest { group_ids: vec![group()], ..Default::default() }),
+        one(StreamsGroupTopologyDescriptionUpdateRequest { group_id: group(), ..Default::default() }),
     ]
 }
 
@@ -537,6 +550,9 @@ async fn every_permission_of_the_table_is_asked_for_and_in_its_order() {
         (ApiKey::LIST_GROUPS, "(Describe, Group)"),
         (ApiKey::CONSUMER_GROUP_DESCRIBE, "(Describe, Topic)"),
         (ApiKey::SHARE_GROUP_DESCRIBE, "(Describe, Topic)"),
+        (ApiKey::STREAMS_GROUP_DESCRIBE, "(Describe, Topic)"),
+        (ApiKey::STREAMS_GROUP_HEARTBEAT, "(Create, Cluster)"),
+        (ApiKey::STREAMS_GROUP_HEARTBEAT, "(Create, Topic)"),
         (ApiKey::LIST_TRANSACTIONS, "(Describe, TransactionalId)"),
         (ApiKey::DESCRIBE_TRANSACTIONS, "(Describe, Topic)"),
         // The topic has been deleted by then. A test below covers these.

@@ -152,7 +152,7 @@ async fn features_change_together_or_not_at_all() {
     let node = TestNode::kraft().await;
     let request = |other_level| {
         let updates =
-            [(GROUP_VERSION_FEATURE, 0), ("streams.version", other_level)].map(|(feature, max_version_level)| {
+            [(GROUP_VERSION_FEATURE, 0), ("future.version", other_level)].map(|(feature, max_version_level)| {
                 FeatureUpdateKey {
                     feature: feature.to_owned(),
                     max_version_level,

@@ -32,7 +32,9 @@ use kedge_log::{LogManager, LogManagerConfig, OsFileSystem};
 use kedge_metadata_state::{
     Authority, BrokerEpoch, BrokerId, Delta, Dialect, Image, MetadataVersion, Record, Touched,
     image::{BrokerRegistration, Endpoint},
-    metadata_version::{GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, SHARE_VERSION_FEATURE},
+    metadata_version::{
+        GROUP_VERSION_FEATURE, METADATA_VERSION_FEATURE, SHARE_VERSION_FEATURE, STREAMS_VERSION_FEATURE,
+    },
     records::{DelegationTokenRecord, FeatureLevelRecord, MetadataRecord, PartitionRecord, TopicRecord},
 };
 use kedge_metadata_store::{
@@ -110,6 +112,7 @@ fn cluster(dialect: Dialect) -> Image {
         records.push(FeatureLevelRecord { name: METADATA_VERSION_FEATURE.to_owned(), feature_level }.into());
         records.push(FeatureLevelRecord { name: GROUP_VERSION_FEATURE.to_owned(), feature_level: 1 }.into());
         records.push(FeatureLevelRecord { name: SHARE_VERSION_FEATURE.to_owned(), feature_level: 2 }.into());
+        records.push(FeatureLevelRecord { name: STREAMS_VERSION_FEATURE.to_owned(), feature_level: 1 }.into());
         records.push(broker(3, true));
     }
     records.extend([

@@ -20,6 +20,7 @@ use super::{
     super::{
         core::{JoinReply, JoinRequest, MemberDescription, Reply, SyncReply, SyncRequest, Turn},
         group::{CONSUMER_PROTOCOL_TYPE, Group, GroupState, Member},
+        journal::Journaled,
         records::group_record,
     },
     Beat, ConsumerGroup, ConsumerMember, Holding, Partitions, Progress, Refusal, by_topic,
@@ -134,9 +135,7 @@ impl Group {
     pub(in super::super) fn downgrade(&mut self, turn: &mut Turn<'_>) -> Vec<KeyedRecord> {
         let group = self.consumer.take().expect("the caller has looked");
         let mut records = group.tombstones();
-        // Offsets expire as before, also if nobody joins after all.
-        let (protocol_type, state_timestamp_ms) = (self.protocol_type.take(), self.state_timestamp_ms);
-        *self = Group { protocol_type, state_timestamp_ms, ..self.take_offsets() };
+        self.become_classic();
         if group.members.is_empty() {
             return records;
         }

@@ -5,10 +5,9 @@ use super::{
     super::{
         core::Turn,
         group::{CONSUMER_PROTOCOL_TYPE, Group},
-        journal::{Answer, Journal, Sequel},
+        journal::{Answer, Journal, Journaled, Sequel},
     },
     ConsumerGroup, ConsumerMember, Progress,
-    records::Key,
 };
 
 impl Group {
@@ -19,15 +18,8 @@ impl Group {
         event: impl FnOnce(&mut ConsumerGroup, &mut Turn<'_>) -> Answer,
     ) {
         let group = self.consumer.as_mut().expect("the caller has looked");
-        if group.journal.begins_rewrite(turn.now_ms) {
-            let all = group.all_records();
-            group.journal.unwritten.extend(all);
-        }
-        let mut answer = event(group, turn);
-        if answer.is_some() && group.journal.needs_record() {
-            group.store(Key::Epoch);
-        }
-        let (mut records, state) = (group.journal.end_event(&mut answer), group.state());
+        let (mut records, sequel) = group.run(turn, |group, turn| Sequel { answer: event(group, turn), work: None });
+        let state = group.state();
         let is_classic = !group.members.is_empty() && group.members.values().all(ConsumerMember::is_classic);
         let is_downgraded = is_classic && turn.settings.consumer.may_downgrade && !records.is_empty();
         if is_downgraded {
@@ -35,7 +27,6 @@ impl Group {
         } else if state != self.state {
             self.transition(state, turn.wall_ms);
         }
-        let sequel = Sequel { answer, work: None };
         match &mut self.consumer {
             Some(group) => group.journal.write(&self.group_id, records, sequel, turn),
             None => Journal::default().write(&self.group_id, records, sequel, turn),
@@ -60,7 +51,7 @@ impl ConsumerGroup {
     /// Gives each loaded member a new session.
     pub(in super::super) fn loaded(&mut self, turn: &Turn<'_>) {
         for member in self.members.values_mut() {
-            member.heard_of(turn.now_ms, &turn.settings.for_group(&self.group_id));
+            member.heard_of(turn.now_ms, turn.settings.for_group(&self.group_id));
             if member.holding.progress == Progress::Unrevoked {
                 member.must_act(turn.now_ms);
             }

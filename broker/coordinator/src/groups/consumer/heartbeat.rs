@@ -103,7 +103,7 @@ impl Group {
         let found = match &self.consumer {
             _ if self.state == GroupState::Dead => Err(ErrorCode::COORDINATOR_NOT_AVAILABLE.into()),
             Some(_) => Ok(()),
-            None if self.share.is_some() => Err(Refusal(
+            None if !self.is_classic() => Err(Refusal(
                 ErrorCode::GROUP_ID_NOT_FOUND,
                 Some(format!("Group {:.255} is not a consumer group.", self.group_id)),
             )),
@@ -167,13 +167,13 @@ impl ConsumerGroup {
         }
         let is_changed = self.update(member_id, metadata) | self.update_matches(beat.matched);
         self.refresh(now_ms, beat.topics, is_changed);
-        if !self.may_defer_assignment(member_id, now_ms, &settings) {
+        if !self.may_defer_assignment(member_id, now_ms, settings) {
             self.assign(now_ms);
         }
         self.reconcile(member_id, owned.as_ref());
 
         let member = self.member(member_id);
-        member.heard_of(now_ms, &settings);
+        member.heard_of(now_ms, settings);
         if member.holding.progress == Progress::Unrevoked {
             member.must_act(now_ms);
         }

@@ -34,7 +34,7 @@ pub use self::{
     subscriptions::{MatchedPatterns, Matches},
 };
 pub(super) use self::{classic::sorted, heartbeat::SUBSCRIPTION_BYTES_MAX, subscriptions::pattern_in};
-use super::{group::GroupState, journal::Journal, share::ShareSettings};
+use super::{group::GroupState, journal::Journal, share::ShareSettings, streams::StreamsSettings};
 
 /// Topic ids with the numbers of partitions.
 pub type Partitions = BTreeSet<(Uuid, i32)>;
@@ -47,7 +47,7 @@ pub fn by_topic(partitions: &Partitions) -> BTreeMap<Uuid, Vec<i32>> {
 }
 
 /// The keys `group.consumer.*`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerSettings {
     /// How long a member may stay silent.
     pub session_timeout_ms: i32,
@@ -65,18 +65,21 @@ pub struct ConsumerSettings {
     pub may_downgrade: bool,
     /// What applies instead if the group is a share group.
     pub share: ShareSettings,
+    /// What applies instead if it is a streams group.
+    pub streams: StreamsSettings,
 }
 
 impl ConsumerSettings {
     /// These settings with a group's configs, which the controller has validated.
-    pub(super) fn with_configs(self, configs: &ConfigMap) -> ConsumerSettings {
+    pub(super) fn with_configs(&self, configs: &ConfigMap) -> ConsumerSettings {
         let number = |name: &str| configs.get(name)?.trim().parse().ok();
         ConsumerSettings {
             session_timeout_ms: number("consumer.session.timeout.ms").unwrap_or(self.session_timeout_ms),
             heartbeat_interval_ms: number("consumer.heartbeat.interval.ms").unwrap_or(self.heartbeat_interval_ms),
             assignment_interval_ms: number("consumer.assignment.interval.ms").unwrap_or(self.assignment_interval_ms),
             share: self.share.with_configs(number),
-            ..self
+            streams: self.streams.with_configs(|name| Some(configs.get(name)?.trim())),
+            ..*self
         }
     }
 }

@@ -10,6 +10,7 @@ use kedge_protocol::{
     wire::{DecodeError, Decoder, Message},
 };
 
+use super::super::journal::{Journal, Journaled};
 use super::{ConsumerGroup, Holding, Partitions, Progress, by_topic};
 use crate::machine::{KeyedRecord, parse_value, versioned};
 
@@ -144,18 +145,6 @@ impl ConsumerGroup {
         [Key::Epoch, Key::Topics, Key::AssignmentEpoch].into_iter().chain(of_members)
     }
 
-    pub(super) fn all_records(&self) -> Vec<KeyedRecord> {
-        let mut records: Vec<KeyedRecord> = self.keys().map(|key| self.record(key)).collect();
-        // Targets count only when all are there.
-        records[2..].rotate_left(1);
-        records
-    }
-
-    pub(in super::super) fn tombstones(&self) -> Vec<KeyedRecord> {
-        let own = self.keys().rev().map(|key| KeyedRecord::new(key.encode(&self.group_id), None));
-        self.journal.lost_tombstones().chain(own).collect()
-    }
-
     /// Applies a loaded record. Compaction can have removed any other record, so this depends on none.
     pub(in super::super) fn replay(&mut self, entry: Entry) {
         match entry {
@@ -197,5 +186,23 @@ impl ConsumerGroup {
                 self.hold(&id, holding);
             }
         }
+    }
+}
+
+impl Journaled for ConsumerGroup {
+    fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    fn journal_mut(&mut self) -> &mut Journal {
+        &mut self.journal
+    }
+
+    fn epoch_record(&self) -> KeyedRecord {
+        self.record(Key::Epoch)
+    }
+
+    fn records(&self) -> Vec<KeyedRecord> {
+        self.keys().map(|key| self.record(key)).collect()
     }
 }

@@ -38,7 +38,7 @@ use super::{
     consumer::Partitions,
     core::Turn,
     group::{Group, GroupState},
-    journal::{Journal, Sequel},
+    journal::{Journal, Journaled, Sequel},
 };
 
 /// The type and the protocol type of such a group, as ListGroups shows them.
@@ -183,15 +183,7 @@ impl Group {
         event: impl FnOnce(&mut ShareGroup, &mut Turn<'_>) -> Sequel,
     ) {
         let group = self.share.as_mut().expect("the caller has looked");
-        if group.journal.begins_rewrite(turn.now_ms) {
-            let all = group.all_records();
-            group.journal.unwritten.extend(all);
-        }
-        let mut sequel = event(group, turn);
-        if sequel != Sequel::default() && group.journal.needs_record() {
-            group.store(Key::Epoch);
-        }
-        let records = group.journal.end_event(&mut sequel.answer);
+        let (records, mut sequel) = group.run(turn, event);
         if let Some(work) = sequel.work.take_if(|_| group.journal.is_behind()) {
             group.abandon(work, turn);
         }

@@ -11,6 +11,7 @@ use kedge_protocol::{
     wire::{DecodeError, Decoder, Message},
 };
 
+use super::super::journal::{Journal, Journaled};
 use super::{ShareGroup, TopicPartitions as Topics};
 use crate::{
     groups::consumer::{Partitions, by_topic, sorted},
@@ -149,18 +150,6 @@ impl ShareGroup {
         [Key::Epoch, Key::States, Key::AssignmentEpoch].into_iter().chain(of_members)
     }
 
-    pub(super) fn all_records(&self) -> Vec<KeyedRecord> {
-        let mut records: Vec<KeyedRecord> = self.keys().map(|key| self.record(key)).collect();
-        // Targets count only when all are there.
-        records[2..].rotate_left(1);
-        records
-    }
-
-    pub(in super::super) fn tombstones(&self) -> Vec<KeyedRecord> {
-        let own = self.keys().rev().map(|key| KeyedRecord::new(key.encode(&self.group_id), None));
-        self.journal.lost_tombstones().chain(own).collect()
-    }
-
     /// Applies a loaded record. Compaction can have removed any other record, so this depends on none.
     pub(in super::super) fn replay(&mut self, entry: Entry) {
         match entry {
@@ -200,5 +189,23 @@ impl ShareGroup {
                 member.assigned = set_of(value.assigned_partitions.into_iter().map(|it| (it.topic_id, it.partitions)));
             }
         }
+    }
+}
+
+impl Journaled for ShareGroup {
+    fn journal(&self) -> &Journal {
+        &self.journal
+    }
+
+    fn journal_mut(&mut self) -> &mut Journal {
+        &mut self.journal
+    }
+
+    fn epoch_record(&self) -> KeyedRecord {
+        self.record(Key::Epoch)
+    }
+
+    fn records(&self) -> Vec<KeyedRecord> {
+        self.keys().map(|key| self.record(key)).collect()
     }
 }

@@ -5,21 +5,29 @@ mod properties;
 mod records;
 mod runtime;
 mod share;
+mod streams;
 mod topic_ids;
 mod transcripts;
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use kedge_metadata_state::oldest_peer_version::Release;
+use kedge_metadata_state::{Dialect, Image, Record, image::TopicsImage, oldest_peer_version::Release};
 use kedge_protocol::{
+    MetadataRecord, Uuid,
+    batch::BatchBuilder,
     group_records::{GroupMetadataKey, GroupMetadataValue, OffsetCommitKey, OffsetCommitValue},
+    metadata_records::{PartitionRecord, TopicRecord},
     wire::{Decoder, Message},
 };
 
 use super::{
     consumer::ConsumerSettings,
     core::Settings,
-    group::CommittedOffset,
+    group::{CommittedOffset, Group},
+    records::Loader,
     share::{ShareSettings, StateWork, StateWorker},
+    streams::StreamsSettings,
 };
 use crate::machine::KeyedRecord;
 
@@ -31,6 +39,30 @@ impl StateWorker for NoStates {
     async fn carry_out(&self, work: &StateWork) -> Result<(), kedge_protocol::ErrorCode> {
         panic!("{work:?}")
     }
+}
+
+/// The groups that a coordinator loads from a log after its compaction.
+fn compacted(log: &[KeyedRecord]) -> BTreeMap<String, Group> {
+    let last = BTreeMap::from_iter(log.iter().enumerate().map(|(place, record)| (record.key.clone(), place)));
+    let mut loader = Loader::default();
+    for (_, record) in log.iter().enumerate().filter(|(place, record)| last[&record.key] == *place) {
+        let mut batch = BatchBuilder::new(loader.next_offset());
+        record.append_to(&mut batch, 0);
+        assert_eq!(loader.load(&batch.build()), Vec::<String>::new());
+    }
+    loader.finish()
+}
+
+/// Topics by name and number of partitions.
+fn named_topics(topics: &[(&str, i32)]) -> TopicsImage {
+    let records = topics.iter().zip(1..).flat_map(|((name, count), number)| {
+        let topic_id = Uuid::from_bytes([number; 16]);
+        let partition =
+            move |partition_id| PartitionRecord { topic_id, partition_id, leader: -1, ..Default::default() };
+        let topic = MetadataRecord::Topic(TopicRecord { name: name.to_string(), topic_id });
+        [topic].into_iter().chain((0..*count).map(partition).map(MetadataRecord::Partition))
+    });
+    Image::from_records(Dialect::ZOOKEEPER, records.map(Record::from)).unwrap().topics
 }
 
 fn settings() -> Settings {
@@ -56,6 +88,13 @@ fn settings() -> Settings {
                 heartbeat_interval_ms: 5_000,
                 assignment_interval_ms: 1_000,
                 max_size: 100,
+            },
+            streams: StreamsSettings {
+                session_timeout_ms: 45_000,
+                heartbeat_interval_ms: 5_000,
+                num_standby_replicas: 1,
+                max_size: 100,
+                ..Default::default()
             },
         },
     }

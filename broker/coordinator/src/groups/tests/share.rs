@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use kedge_metadata_state::{TopicIdPartition, image::TopicsImage};
-use kedge_protocol::{ErrorCode, batch::BatchBuilder, messages::ShareGroupHeartbeatRequest, sample::seeded};
+use kedge_protocol::{ErrorCode, messages::ShareGroupHeartbeatRequest, sample::seeded};
 
 use super::{
     super::{
         consumer::Refusal,
         core::{CommitRequest, Core, Effect, JoinRequest, Reply, Then},
-        records::Loader,
         share::{Change, ShareBeat, StateWork},
     },
+    compacted,
     consumer_protocol::{TOPIC, topics},
     offset, settings,
 };
@@ -127,14 +127,7 @@ impl World {
     }
 
     fn change_coordinator(&mut self) {
-        let last = BTreeMap::from_iter(self.log.iter().enumerate().map(|(place, record)| (record.key.clone(), place)));
-        let mut loader = Loader::default();
-        for (_, record) in self.log.iter().enumerate().filter(|(place, record)| last[&record.key] == *place) {
-            let mut batch = BatchBuilder::new(loader.next_offset());
-            record.append_to(&mut batch, 0);
-            assert_eq!(loader.load(&batch.build()), Vec::<String>::new());
-        }
-        self.core = Core::with_groups(settings(), loader.finish(), self.now_ms);
+        self.core = Core::with_groups(settings(), compacted(&self.log), self.now_ms);
         self.writes.clear();
         self.waiting.clear();
         self.late_calls.extend(self.works.drain(..).flat_map(|work| work.calls));

@@ -236,7 +236,7 @@ fn answer(reply: &Reply) -> String {
         Reply::Sync(sync) => format!("sync {} {:?}", sync.error.name(), sync.assignment),
         Reply::Commit(codes) => format!("commit {}", names(codes)),
         Reply::Mark(result) => format!("marker {result:?}"),
-        Reply::Share(_) => unreachable!("no transcript has a share group"),
+        Reply::Share(_) | Reply::Streams(_) => unreachable!("no transcript has such a group"),
         Reply::Beat(reply) => format!("heartbeat {reply:?}"),
         Reply::Delete(code) => format!("delete {}", code.name()),
         Reply::DeleteOffsets(Ok(codes)) => format!("delete offsets {}", names(codes)),

@@ -22,7 +22,6 @@ final class ReleasePatches {
     static void forKedge(Patcher patcher) throws CannotCompileException, IOException, NotFoundException {
         String formatter = "org.apache.kafka.metadata.storage.Formatter";
         patcher.append(formatter, "calculateEffectiveReleaseVersion", "$_ = kedge.Features.released($_);");
-        patcher.append(formatter, "calculateEffectiveFeatureLevels", "$_ = kedge.Features.ofKedge($_);");
 
         // The tests ask for the unreleased version 6 of InitProducerId.
         patcher.prepend("org.apache.kafka.common.message.ApiMessageType", "highestSupportedVersion", "$1 = false;");

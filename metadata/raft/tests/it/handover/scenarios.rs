@@ -403,7 +403,7 @@ async fn an_interrupted_take_leaves_apache_kafka_leading_and_can_be_repeated() {
 
 #[tokio::test(start_paused = true)]
 async fn a_log_with_features_that_kedge_lacks_is_refused_and_not_changed() {
-    for (name, feature_level) in [("metadata.version", 34), ("streams.version", 1)] {
+    for (name, feature_level) in [("metadata.version", 34), ("streams.version", 2), ("future.version", 1)] {
         let (mut mixed, ids) = Mixed::under_apache_kafka(3).await;
         mixed.replace_with_apache(ids[1]).await.unwrap();
         let upgrade = FeatureLevelRecord { name: name.to_owned(), feature_level };

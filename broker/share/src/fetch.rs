@@ -74,12 +74,10 @@ struct Fetch<'a> {
     woken: Arc<Notify>,
     /// Whether it joins the queue of a partition that has nothing.
     may_wait: bool,
-    arrived_at: Instant,
-    /// Until when it waits for a partition whose state is being verified, even beyond the request's own limit. A member that fetches
-    /// rarely finds the lease expired every time, and would otherwise never get a record.
-    patient_until: Instant,
+    arrived_ms: i64,
     is_loading: bool,
-    is_verifying: bool,
+    /// A partition has records, which it can hand out once its lease is renewed.
+    needs_lease: bool,
     has_records: bool,
     fetched: Fetched,
 }
@@ -101,10 +99,10 @@ impl SharePartitions {
         (params, settings): (FetchParams, &GroupSettings),
         admit: impl FnMut(TopicIdPartition) -> Result<(), ErrorCode>,
     ) -> Fetched {
-        let arrived_at = Instant::now();
-        let deadline = arrived_at + params.max_wait;
-        let patient_until =
-            arrived_at + Duration::from_millis(self.config.share_coordinator_write_timeout_ms.max(0) as u64);
+        let (arrived_ms, deadline) = (self.now_ms(), Instant::now() + params.max_wait);
+        // A member that fetches rarely finds the lease expired every time. It would get no record if it did not wait for the renewal.
+        let deadline_for_lease =
+            deadline.max(self.instant_of(arrived_ms + i64::from(self.config.share_coordinator_write_timeout_ms)));
         let (mut fetched, mut targets) = (Fetched::default(), Vec::new());
         for (id, served) in session.targets(self, admit) {
             let place = fetched.partitions.len();
@@ -118,7 +116,7 @@ impl SharePartitions {
         targets.rotate_left(first);
         let FetchParams { records_max, batch_size, is_exact, .. } = params;
         let demand = Demand { member_id: session.member_id.clone(), records_max, batch_size, is_exact };
-        let (woken, may_wait, is_loading, is_verifying, has_records) = Default::default();
+        let (woken, may_wait, is_loading, needs_lease, has_records) = Default::default();
         let remaining_bytes = params.max_bytes;
         let mut fetch = Fetch {
             context,
@@ -129,20 +127,23 @@ impl SharePartitions {
             remaining_bytes,
             woken,
             may_wait,
-            arrived_at,
-            patient_until,
+            arrived_ms,
             is_loading,
-            is_verifying,
+            needs_lease,
             has_records,
             fetched,
         };
         if params.min_bytes > 1 && !fetch.is_answered() {
             let _ = timeout_at(deadline, fetch.wait_for_bytes(params.min_bytes)).await;
         }
+        fetch.wait_for_leases().await;
         loop {
             fetch.look();
-            let deadline = if fetch.is_verifying { deadline.max(patient_until) } else { deadline };
-            if fetch.is_answered() || (params.min_bytes == 0 && !fetch.is_loading) || Instant::now() >= deadline {
+            let deadline = if fetch.needs_lease { deadline_for_lease } else { deadline };
+            if fetch.is_answered()
+                || (params.min_bytes == 0 && !fetch.is_loading && !fetch.needs_lease)
+                || Instant::now() >= deadline
+            {
                 return std::mem::take(&mut fetch.fetched);
             }
             // A fetch that finds records at once has not touched any queue.
@@ -179,9 +180,20 @@ impl Fetch<'_> {
         }
     }
 
+    /// Has the leases renewed together. Otherwise a partition that has one would always take the turn of those that do not.
+    async fn wait_for_leases(&self) {
+        let wanted = self
+            .targets
+            .iter()
+            .filter_map(|(_, it)| Some((it, it.want_lease_for_records(self.arrived_ms, self.settings)?)));
+        for (served, until_ms) in Vec::from_iter(wanted) {
+            let _ = timeout_at(served.owner.instant_of(until_ms), served.until_leased(self.arrived_ms)).await;
+        }
+    }
+
     /// Tries each partition once, until the request has enough.
     fn look(&mut self) {
-        (self.is_loading, self.is_verifying) = (false, false);
+        (self.is_loading, self.needs_lease) = (false, false);
         for index in 0..self.targets.len() {
             if self.demand.records_max <= 0 || self.remaining_bytes == 0 || self.fetched.throttle_time_ms > 0 {
                 break;
@@ -192,19 +204,16 @@ impl Fetch<'_> {
                 served.close(ErrorCode::NOT_LEADER_OR_FOLLOWER);
             }
             self.fetched.partitions[place].1 = result;
-            // The partition whose turn it is would lose it to any that has a lease.
-            if index == 0 && self.is_verifying && Instant::now() < self.patient_until {
-                break;
-            }
         }
     }
 
     /// Where the log has to be read. None if the partition has nothing now.
     fn next_offset(&mut self, served: &Served) -> Result<Option<i64>, ErrorCode> {
         let mut inner = served.inner.lock();
+        let is_verified = !inner.needs_verifying;
         let mut offset = match &mut inner.phase {
             Phase::Closed(error) => return Err(*error),
-            Phase::Serving(partition) => {
+            Phase::Serving(partition) if is_verified => {
                 let readable = served.log.readable(self.settings.read_committed);
                 if partition.start_offset() < readable.start {
                     partition.skip(partition.start_offset()..readable.start);
@@ -212,17 +221,12 @@ impl Fetch<'_> {
                 }
                 partition.next_offset(&self.settings.limits).filter(|offset| *offset < readable.end)
             }
-            Phase::Loading => {
+            Phase::Loading | Phase::Serving(_) => {
                 self.is_loading = true;
                 None
             }
         };
-        if offset.is_some() && !inner.has_lease_for(self.arrived_at) {
-            inner.needs_verifying = true;
-            served.has_work.notify_one();
-        }
-        self.is_loading |= inner.needs_verifying;
-        self.is_verifying |= offset.take_if(|_| inner.needs_verifying).is_some();
+        self.needs_lease |= offset.take_if(|_| served.want_lease(&mut inner, self.arrived_ms).is_some()).is_some();
         if offset.is_none() && self.may_wait {
             served.enqueue(&mut inner, &self.woken);
         }

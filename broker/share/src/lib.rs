@@ -14,6 +14,7 @@
 
 mod dead_letters;
 mod fetch;
+mod lease;
 mod served;
 mod sessions;
 mod settings;
@@ -112,6 +113,10 @@ impl SharePartitions {
 
     fn now_ms(&self) -> i64 {
         self.began.elapsed().as_millis() as i64
+    }
+
+    fn instant_of(&self, time_ms: i64) -> Instant {
+        self.began + std::time::Duration::from_millis(time_ms as u64)
     }
 
     /// Applies a member's acknowledgements for one partition at once. The future completes when they are stored.

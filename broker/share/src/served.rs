@@ -10,18 +10,14 @@
 //! An operator can replace or delete the state while it is loaded here, as when a dead member's connection is still open. The group is empty
 //! then. So whenever a session adds a loaded partition, nothing is handed out until the task has compared its state with the stored one.
 //!
-//! A leader may not know yet that it has a successor, and would hand out records whose acceptance the successor has confirmed. So a fetch
-//! gets records only if it arrived less than a [`LEASE`] after the beginning of a write that the share coordinator has accepted. If there
-//! is none, the comparison is made first, which is a write too. A successor fences such writes when it loads the state, and confirms
-//! nothing for one lease after that. A fetch that is sent after a confirmation therefore gets nothing from a former leader. This needs
-//! clocks that run at about the same rate. Apache Kafka has no lease.
+//! Records are handed out under a [lease](crate::lease), which each successful write renews.
 //!
 //! Fetches that find nothing wait in a queue, and only the first is woken. Each wakes the next as it leaves, if records are left.
 
 use std::{collections::VecDeque, ops::Deref, sync::Arc, time::Duration};
 
 use kedge_config_schema::group_configs::OffsetReset;
-use kedge_coordinator::share_state::{Call, Found, ShareKey, is_temporary};
+use kedge_coordinator::share_state::{Call, ShareKey, is_temporary};
 use kedge_metadata_store::planted::{PlantedBug, has_bug};
 use kedge_protocol::ErrorCode;
 use kedge_replica::{LedLog, LogWatch};
@@ -29,16 +25,17 @@ use kedge_share_partition::{AcknowledgeError, Acknowledgement, Limits, MemberId,
 use parking_lot::Mutex;
 use tokio::{
     sync::{Notify, oneshot},
-    time::{Instant, sleep, sleep_until, timeout_at},
+    time::{sleep, sleep_until, timeout_at},
 };
 use tracing::{info, warn};
 
-use crate::{GroupSettings, SharePartitions};
+use crate::{
+    GroupSettings, SharePartitions,
+    lease::{self, Lease},
+};
 
 /// The pause after a failed load or write.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
-/// See the module.
-const LEASE: Duration = Duration::from_millis(500);
 const NOT_LEADER: ErrorCode = ErrorCode::NOT_LEADER_OR_FOLLOWER;
 
 /// Why acknowledgements were not stored.
@@ -76,24 +73,17 @@ pub(crate) enum Phase {
 
 pub(crate) struct Inner {
     pub(crate) phase: Phase,
-    /// The state has to be compared with the stored one before anything is handed out.
+    /// A session has added the partition since its state was last compared with the stored one.
     pub(crate) needs_verifying: bool,
-    /// A fetch that arrived before this time may get records.
-    lease_end: Instant,
+    lease: Lease,
     /// No acknowledgement is confirmed while a former leader may have a lease.
-    former_lease_end: Instant,
+    former_lease_end_ms: i64,
     /// The sessions that have this partition.
     users_count: usize,
     /// The fetches that wait for records.
     waiting: VecDeque<Arc<Notify>>,
     /// The acknowledgements that wait for the next write.
     confirmations: Vec<oneshot::Sender<Result<(), ErrorCode>>>,
-}
-
-impl Inner {
-    pub(crate) fn has_lease_for(&self, arrived_at: Instant) -> bool {
-        arrived_at < self.lease_end || has_bug(PlantedBug::FormerLeaderDelivers)
-    }
 }
 
 pub(crate) struct Served {
@@ -104,6 +94,8 @@ pub(crate) struct Served {
     /// There is something to write, a deadline has moved, or the partition may be unused.
     pub(crate) has_work: Notify,
     has_waiting: Notify,
+    /// The lease was renewed, or the partition has closed.
+    lease_changed: Notify,
     pub(crate) has_dead_letters: Notify,
 }
 
@@ -135,18 +127,19 @@ impl Served {
         }
         let mut all = owner.served.lock();
         let served = all.entry(key).or_insert_with_key(|key| {
-            let (waiting, confirmations, has_work, has_waiting, has_dead_letters) = Default::default();
+            let (waiting, confirmations, has_work, has_waiting, lease_changed, has_dead_letters) = Default::default();
             let inner = Mutex::new(Inner {
                 phase: Phase::Loading,
                 needs_verifying: false,
-                lease_end: Instant::now(),
-                former_lease_end: Instant::now(),
+                lease: Lease::default(),
+                former_lease_end_ms: 0,
                 users_count: 0,
                 waiting,
                 confirmations,
             });
             let (key, owner) = (key.clone(), owner.clone());
-            let served = Arc::new(Served { key, log, owner, inner, has_work, has_waiting, has_dead_letters });
+            let served =
+                Arc::new(Served { key, log, owner, inner, has_work, has_waiting, lease_changed, has_dead_letters });
             tokio::spawn(served.clone().run());
             served
         });
@@ -184,6 +177,7 @@ impl Served {
         all.remove(&self.key);
         inner.phase = Phase::Closed(error);
         inner.confirmations.clear();
+        self.lease_changed.notify_waiters();
         inner.waiting.drain(..).for_each(|fetch| fetch.notify_one());
         self.has_work.notify_one();
         true
@@ -197,6 +191,38 @@ impl Served {
             is_unused(&inner) || matches!(inner.phase, Phase::Closed(_))
         };
         may_close && self.close_if(NOT_LEADER, is_unused)
+    }
+
+    /// Has the lease renewed if it does not cover a fetch. It then returns until when the fetch should hold other partitions back.
+    pub(crate) fn want_lease(&self, inner: &mut Inner, arrived_ms: i64) -> Option<i64> {
+        if inner.lease.covers(arrived_ms) || has_bug(PlantedBug::FormerLeaderDelivers) {
+            return None;
+        }
+        self.has_work.notify_one();
+        Some(inner.lease.want(arrived_ms))
+    }
+
+    /// The same, if there is something to acquire.
+    pub(crate) fn want_lease_for_records(&self, arrived_ms: i64, settings: &GroupSettings) -> Option<i64> {
+        let mut inner = self.inner.lock();
+        (!inner.lease.covers(arrived_ms) && self.has_records(&inner, settings))
+            .then(|| self.want_lease(&mut inner, arrived_ms))?
+    }
+
+    /// Waits until the lease covers a fetch, or the partition closes.
+    pub(crate) async fn until_leased(&self, arrived_ms: i64) {
+        loop {
+            let changed = self.lease_changed.notified();
+            if self.inner.lock().lease.covers(arrived_ms) || self.is_closed() {
+                return;
+            }
+            changed.await;
+        }
+    }
+
+    fn has_records(&self, inner: &Inner, settings: &GroupSettings) -> bool {
+        let Phase::Serving(partition) = &inner.phase else { return false };
+        partition.next_offset(&settings.limits).is_some_and(|it| it < self.log.readable(settings.read_committed).end)
     }
 
     /// Lets a fetch wait until it is woken or has [left](Served::leave).
@@ -216,11 +242,8 @@ impl Served {
 
     /// Wakes the first fetch if there is something to acquire.
     pub(crate) fn offer(&self, inner: &mut Inner, settings: &GroupSettings) {
-        if let Phase::Serving(partition) = &inner.phase
-            && !inner.waiting.is_empty()
-            && partition
-                .next_offset(&settings.limits)
-                .is_some_and(|it| it < self.log.readable(settings.read_committed).end)
+        if !inner.waiting.is_empty()
+            && self.has_records(inner, settings)
             && let Some(fetch) = inner.waiting.pop_front()
         {
             fetch.notify_one();
@@ -247,14 +270,14 @@ impl Served {
                 (must_wait && !has_bug(PlantedBug::AcceptanceIsNotWaitedFor)).then(oneshot::channel).unzip();
             inner.confirmations.extend(sender);
             self.has_work.notify_one();
-            Ok(receiver.zip(Some(inner.former_lease_end)))
+            Ok(receiver.zip(Some(inner.former_lease_end_ms)))
         };
         let begun = begin();
         async move {
-            if let Some((confirmation, former_lease_end)) = begun? {
+            if let Some((confirmation, former_lease_end_ms)) = begun? {
                 confirmation.await.unwrap_or(Err(NOT_LEADER))?;
-                if Instant::now() < former_lease_end {
-                    sleep_until(former_lease_end).await;
+                if self.owner.now_ms() < former_lease_end_ms {
+                    sleep_until(self.owner.instant_of(former_lease_end_ms)).await;
                 }
             }
             for Acknowledgement { offsets, kind } in acknowledgements {
@@ -314,7 +337,7 @@ impl Served {
             stored = StoredState::starting_at(stored.batches.last().map_or(stored.start_offset, |it| it.offsets.end));
         }
         if self.log.leader_epoch() > 0 {
-            inner.former_lease_end = Instant::now() + LEASE;
+            inner.former_lease_end_ms = self.owner.now_ms() + lease::DURATION_MS + 1;
         }
         inner.phase = Phase::Serving(SharePartition::load(&stored));
         inner.waiting.drain(..).for_each(|fetch| fetch.notify_one());
@@ -322,8 +345,8 @@ impl Served {
     }
 
     async fn read_state(&self) -> Result<(i32, StoredState), ErrorCode> {
-        let leader_epoch = self.log.leader_epoch();
-        let found = self.ask_as_leader(&Call::Read { leader_epoch }).await?;
+        let (states, leader_epoch) = (&self.owner.states, self.log.leader_epoch());
+        let found = states.ask(&self.key, &Call::Read { leader_epoch }).await?;
         if found.stored.start_offset >= 0 {
             return Ok((found.state_epoch, found.stored));
         }
@@ -335,7 +358,7 @@ impl Served {
             }
         };
         let (state_epoch, update) = (found.state_epoch, StoredState::starting_at(start_offset));
-        self.ask_as_leader(&Call::Write { state_epoch, leader_epoch, update: update.clone() }).await?;
+        states.ask(&self.key, &Call::Write { state_epoch, leader_epoch, update: update.clone() }).await?;
         info!(share_partition = %self.key, start_offset, "a share group begins to read a partition");
         Ok((state_epoch, update))
     }
@@ -346,23 +369,26 @@ impl Served {
             if self.inner.lock().needs_verifying && self.is_replaced(state_epoch, stored_start).await {
                 break;
             }
-            let settings = self.settings();
+            let (settings, now_ms) = (self.settings(), self.owner.now_ms());
             let (write, deadline_ms) = {
-                let Inner { phase: Phase::Serving(partition), confirmations, .. } = &mut *self.inner.lock() else {
+                let Inner { phase: Phase::Serving(partition), confirmations, lease, needs_verifying, .. } =
+                    &mut *self.inner.lock()
+                else {
                     break;
                 };
                 let early_ms =
                     if has_bug(PlantedBug::LocksExpireEarly) { settings.limits.lock_duration_ms.into() } else { 0 };
-                let expired_count = partition.expire(self.owner.now_ms() + early_ms, &settings.limits);
+                let expired_count = partition.expire(now_ms + early_ms, &settings.limits);
                 self.owner.metrics.expired_locks.add(expired_count as u64);
-                let write = partition.has_news().then(|| (partition.begin_write(), std::mem::take(confirmations)));
+                let write = (partition.has_news() || (lease.is_wanted() && !*needs_verifying))
+                    .then(|| (partition.begin_write(), std::mem::take(confirmations)));
                 (write, partition.deadline_ms())
             };
             let Some((update, confirmations)) = write else {
                 if self.inner.lock().needs_verifying {
                     continue;
                 }
-                match deadline_ms.map(|deadline_ms| self.owner.began + Duration::from_millis(deadline_ms as u64)) {
+                match deadline_ms.map(|deadline_ms| self.owner.instant_of(deadline_ms)) {
                     Some(deadline) => _ = timeout_at(deadline, self.has_work.notified()).await,
                     None => self.has_work.notified().await,
                 }
@@ -370,7 +396,7 @@ impl Served {
             };
             let start_offset = update.start_offset;
             let call = Call::Write { state_epoch, leader_epoch: self.log.leader_epoch(), update };
-            let result = self.ask_as_leader(&call).await.map(drop);
+            let result = self.owner.states.ask(&self.key, &call).await.map(drop);
             // INVALID_REQUEST says that the state was deleted.
             if let Err(ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::FENCED_STATE_EPOCH | ErrorCode::INVALID_REQUEST) =
                 result
@@ -378,7 +404,7 @@ impl Served {
                 break;
             }
             stored_start = if result.is_ok() { start_offset } else { stored_start };
-            self.end_write(result.is_ok(), &settings);
+            self.end_write(now_ms, result.is_ok(), &settings);
             confirmations.into_iter().for_each(|confirmation| _ = confirmation.send(result));
             if let Err(error) = result {
                 warn!(share_partition = %self.key, %error, "cannot store the state of a share partition");
@@ -391,25 +417,13 @@ impl Served {
         NOT_LEADER
     }
 
-    /// Makes a call that the share coordinator fences by the leader epoch. Its success renews the lease.
-    async fn ask_as_leader(&self, call: &Call) -> Result<Found, ErrorCode> {
-        let began = Instant::now();
-        let found = self.owner.states.ask(&self.key, call).await?;
-        self.inner.lock().lease_end = began + LEASE;
-        Ok(found)
-    }
-
-    /// Whether the stored state is no longer the one that was loaded, or has another leader. If that cannot be found out, the need to verify it remains.
+    /// Whether the stored state is no longer the one that was loaded. If that cannot be found out, the need to verify it remains.
     ///
     /// A group that was deleted and created again can have the same state epoch, but its start offset is not that far yet.
     async fn is_replaced(&self, state_epoch: i32, stored_start: i64) -> bool {
-        let found = match self.ask_as_leader(&Call::Read { leader_epoch: self.log.leader_epoch() }).await {
-            Ok(found) => found,
-            Err(ErrorCode::FENCED_LEADER_EPOCH | ErrorCode::INVALID_REQUEST) => return true,
-            Err(_) => {
-                sleep(RETRY_PAUSE).await;
-                return !self.is_leader_in_metadata();
-            }
+        let Ok(found) = self.owner.states.ask(&self.key, &Call::Summarize).await else {
+            sleep(RETRY_PAUSE).await;
+            return false;
         };
         if found.state_epoch != state_epoch || found.stored.start_offset < stored_start {
             return true;
@@ -420,8 +434,16 @@ impl Served {
         false
     }
 
-    fn end_write(&self, is_stored: bool, settings: &GroupSettings) {
+    fn end_write(&self, began_ms: i64, is_stored: bool, settings: &GroupSettings) {
         let mut inner = self.inner.lock();
+        if is_stored {
+            if inner.lease.is_wanted() {
+                // The first of them may have arrived too late for this renewal, and would not wake the next.
+                inner.waiting.drain(..).for_each(|fetch| fetch.notify_one());
+                self.lease_changed.notify_waiters();
+            }
+            inner.lease.renew(began_ms);
+        }
         if let Phase::Serving(partition) = &mut inner.phase {
             partition.end_write(is_stored);
             if partition.dead_letters().is_some() {

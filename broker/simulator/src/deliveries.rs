@@ -108,11 +108,9 @@ impl Deliveries {
         }
     }
 
-    pub(crate) fn accepted(&mut self, place: Place, offset: i64, now: Duration) -> Checked {
-        match self.records.entry((place, offset)).or_default().accepted_at.replace(now) {
-            Some(_) => Err(format!("{offset} of {place} is confirmed twice after its acceptance")),
-            None => Ok(()),
-        }
+    /// As in Kafka, a late acknowledgement of a record that is done already can be confirmed too.
+    pub(crate) fn accepted(&mut self, place: Place, offset: i64, now: Duration) {
+        self.records.entry((place, offset)).or_default().accepted_at.get_or_insert(now);
     }
 
     /// The first offset below `end` that still has to be delivered.

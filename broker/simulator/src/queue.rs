@@ -67,7 +67,7 @@ impl Member {
     pub(crate) async fn work(mut self) {
         for count in 0.. {
             if let Some(leader) = self.client.leader(self.place).await {
-                self.run_session((self.number, count), leader).await;
+                self.run_session((self.number, count), leader, None).await;
             }
             self.client.forget_leader(self.place);
             self.client.pause(100).await;
@@ -81,7 +81,13 @@ impl Member {
         (topic.topic_id, topic.partitions[&self.place.partition].leader_epoch)
     }
 
-    async fn run_session(&mut self, session: Session, (leader, leader_epoch): Leader) -> Option<()> {
+    /// Works until something fails. `pace` is the time between two fetches, if that is not left to chance.
+    pub(crate) async fn run_session(
+        &mut self,
+        session: Session,
+        (leader, leader_epoch): Leader,
+        pace: Option<Duration>,
+    ) -> Option<()> {
         let (place, witness, topic_id) = (self.place, self.witness.clone(), self.truth().0);
         // With an ID for each session, no request of an earlier one can arrive in it.
         let (group_id, member_id) = (Some(GROUP.to_owned()), Some(format!("{place}-{}-{}", session.0, session.1)));
@@ -107,9 +113,7 @@ impl Member {
             witness.report(|oracle| oracle.deliveries.fetch_answered(place));
             (answer.error_code == 0).then_some(())?;
             witness.check(|oracle| oracle.deliveries.session_is_open(session, place));
-            let Some(partition) = answer.responses.into_iter().flat_map(|topic| topic.partitions).next() else {
-                continue;
-            };
+            let partition = answer.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
             (partition.error_code == 0).then_some(())?;
             let leader_epoch = (self.truth().1 == leader_epoch).then_some(leader_epoch);
             let mut batches = Vec::new();
@@ -124,7 +128,10 @@ impl Member {
             }
             // Now and then a member is so slow that its locks expire.
             let is_slow = !witness.is_calm() && self.client.random.one_in(12);
-            self.client.pause(if is_slow { 2 * LOCK.as_millis() as usize } else { 40 }).await;
+            match pace {
+                Some(pace) => tokio::time::sleep(pace).await,
+                None => self.client.pause(if is_slow { 2 * LOCK.as_millis() as usize } else { 40 }).await,
+            }
             if batches.is_empty() {
                 continue;
             }
@@ -145,7 +152,7 @@ impl Member {
                 0 => {
                     let now = witness.now();
                     for (offset, _) in verdicts.iter().filter(|(_, verdict)| *verdict == ACCEPT) {
-                        witness.check(|oracle| oracle.deliveries.accepted(place, *offset, now));
+                        witness.report(|oracle| oracle.deliveries.accepted(place, *offset, now));
                     }
                 }
                 code => witness.tell(format_args!("an acknowledgement for {place} meets {code}")),

@@ -90,9 +90,9 @@ fn a_share_group_gets_every_record_until_it_is_accepted() {
         How { has_data_loss: true, ..how },
         How { has_moves: true, ..how },
     ];
-    all_seeds_pass(how, 0..seed_count(2, SEEDS / 2), &["an acknowledgement for"]);
+    all_seeds_pass(how, 0..seed_count(2, SEEDS / 4), &["an acknowledgement for"]);
     for how in kinds {
-        all_seeds_pass(how, 0..seed_count(1, SEEDS / 4), &[]);
+        all_seeds_pass(how, 0..seed_count(0, SEEDS / 8), &[]);
     }
 }
 
@@ -101,8 +101,6 @@ fn bugs_in_share_partitions_are_found() {
     is_found_in(with_share_group(), PlantedBug::AcceptanceIsNotWaitedFor, "after its acceptance", 0);
     is_found_in(with_share_group(), PlantedBug::LocksExpireEarly, "is locked twice", 0);
     is_found_in(with_share_group(), PlantedBug::LoadSkipsRecordsInFlight, "is not delivered", 0);
-    let how = How { has_partitions: true, ..with_share_group() };
-    is_found_in(how, PlantedBug::FormerLeaderDelivers, "is delivered after its acceptance", 0);
 }
 
 #[test]

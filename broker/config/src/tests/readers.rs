@@ -6,6 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use kedge_config_schema::group_configs::{NUMBERS, broker_properties};
+
 use crate::{kafka_config::FIELD_KEYS, *};
 
 /// Keys without a field of their own type: what stands where the effect is.
@@ -202,8 +204,10 @@ fn every_honoured_key_is_read_where_it_takes_effect() {
         .collect();
     let outside: Vec<&&(String, String)> =
         code.iter().filter(|(name, _)| !name.starts_with("broker/config/")).collect();
+    // The controller looks these up by name.
+    let of_groups = BTreeSet::from_iter(NUMBERS.iter().flat_map(|(name, ..)| broker_properties(name)));
     let mut unread = Vec::new();
-    for spec in keys().filter(|spec| spec.effect == Effect::Honoured) {
+    for spec in keys().filter(|spec| spec.effect == Effect::Honoured && !of_groups.contains(spec.name)) {
         let is_read = if FIELD_KEYS.iter().any(|field| field.name == spec.name) {
             let field = format!(".{}", spec.name.replace('.', "_"));
             outside.iter().any(|(_, text)| holds_word(text, &field))
@@ -278,5 +282,14 @@ fn every_honoured_security_key_outside_the_table_is_read() {
     for (key, _) in keys::UNLISTED_KEYS.iter().filter(|(_, effect)| *effect == Effect::Honoured) {
         let short = key.trim_start_matches("sasl.oauthbearer.").trim_start_matches("zookeeper.ssl.");
         assert!([*key, short].iter().any(|name| code.contains(&format!("\"{name}\""))), "{key} is read by nobody");
+    }
+}
+
+#[test]
+fn the_defaults_and_bounds_of_group_configs_are_those_of_their_broker_keys() {
+    for (name, default, range) in NUMBERS {
+        let [value, lowest, highest] = broker_properties(name).map(|key| key_spec(&key)?.default?.parse::<i64>().ok());
+        assert_eq!(value, Some(*default), "{name}");
+        assert!(lowest.is_none_or(|it| it == *range.start()) && highest.is_none_or(|it| it == *range.end()), "{name}");
     }
 }

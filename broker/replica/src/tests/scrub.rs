@@ -380,6 +380,11 @@ async fn a_follower_that_catches_up_does_not_copy_a_damaged_leader_epoch() {
     assert!(content(&log(&pair, 0)) == intact && content(&log(&pair, 1)) == intact);
 }
 
+/// The log shows no damage a moment before its new files have their names. The scrub's status covers that moment.
+fn is_repaired(status: &ReplicaStatus) -> bool {
+    status.damage.is_empty() && status.pending_bytes().is_none()
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_bad_sector_that_a_reader_meets_is_repaired_and_its_directory_stays_online() {
     let faults = Arc::new(BadSectors::default());
@@ -399,7 +404,7 @@ async fn a_bad_sector_that_a_reader_meets_is_repaired_and_its_directory_stays_on
     until(|| consume(&pair, 0, 0) == Ok(RECORDS as usize)).await;
     assert_eq!(pair.append(0, "more", -1).await, Ok(RECORDS));
     // Readers get the new segment before the old file is renamed, and until then the name means the old file.
-    until(|| pair.brokers[0].manager.gauges().damaged_partitions == 0).await;
+    until(|| is_repaired(&ask(&pair, 0, Action::Describe))).await;
 
     faults.set(&segments(&log(&pair, 0))[0], 0..u64::MAX);
     let partition = pair.brokers[0].manager.find(id(0)).unwrap();
@@ -429,9 +434,7 @@ async fn transaction_markers_that_no_replica_has_are_written_again() {
     }
     assert!(run_scrub(&pair, &[0, 1], Action::Repair).await.iter().all(Option::is_some));
     assert_eq!(run_scrub(&pair, &[0], Action::AcceptLoss).await, [None]);
-    // The log shows no damage a moment before its new files have their names. The scrub's status covers that moment.
-    let is_repaired = |status: ReplicaStatus| status.damage.is_empty() && status.pending_bytes().is_none();
-    until(|| is_repaired(ask(&pair, 1, Action::Describe))).await;
+    until(|| is_repaired(&ask(&pair, 1, Action::Describe))).await;
     assert_eq!(content(&log(&pair, 0)), intact);
     assert_eq!(content(&log(&pair, 1)), intact);
 }

@@ -57,7 +57,7 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
     let mut of_topics = None;
     for group in args.groups(client).await? {
         let of_streams = if args.streams { Some(streams::existing(client, &group).await?) } else { None };
-        let doomed = of_streams.as_ref().map_or(Ok(Vec::new()), |group| streams::doomed_topics(args, group))?;
+        let mut doomed = of_streams.as_ref().map_or(Ok(Vec::new()), |group| streams::doomed_topics(args, group))?;
         let state = match &of_streams {
             Some(described) => described.group_state.clone(),
             None if args.share => {
@@ -86,6 +86,8 @@ pub(super) async fn run(args: &GroupsArgs, goal: Goal, client: &mut AdminClient)
         };
         if by_file.is_some() && named.is_empty() {
             text.push_str(&format!("\nError: No reset plan for group {group} found\n"));
+            // The application would go on at its old offsets, without its state.
+            doomed.clear();
         }
         let partitions = match &of_topics {
             _ if args.all_topics || by_file.is_some() => named.keys().cloned().collect(),

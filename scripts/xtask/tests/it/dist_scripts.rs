@@ -28,8 +28,8 @@ fn run(steps: &str) -> String {
 #[test]
 fn without_apache_kafka_a_script_says_what_to_install() {
     let output = run("ls tree/bin/*.sh | wc -l; ! tree/bin/connect-distributed.sh file 2>&1");
-    // Those of Kafka 3.9, kafka-groups.sh, the two for share groups, and apache-tool.sh.
-    assert!(output.starts_with("46\n") && output.contains("set KEDGE_APACHE_HOME"), "{output}");
+    // Those of Kafka 3.9, kafka-groups.sh, the three for share and streams groups, and apache-tool.sh.
+    assert!(output.starts_with("47\n") && output.contains("set KEDGE_APACHE_HOME"), "{output}");
 }
 
 #[test]

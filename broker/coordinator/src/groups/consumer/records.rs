@@ -154,12 +154,14 @@ impl ConsumerGroup {
                 let topics = value.unwrap_or_default().topics.into_iter();
                 self.topics = topics.map(|topic| (topic.topic_id, (topic.topic_name, topic.num_partitions))).collect();
             }
-            // The three tombstones of a member come together.
-            Entry::Metadata(id, None) | Entry::Target(id, None) | Entry::Holding(id, None) => {
-                if self.members.contains_key(&id) {
-                    self.hold(&id, Holding::default());
-                    self.members.remove(&id);
-                }
+            Entry::Metadata(id, None) | Entry::Target(id, None) | Entry::Holding(id, None)
+                if !self.members.contains_key(&id) => {}
+            // A crash can separate a member's tombstones. It then stays until its session expires, which writes all three.
+            Entry::Holding(id, None) => self.hold(&id, Holding::default()),
+            Entry::Target(id, None) => self.member(&id).target.clear(),
+            Entry::Metadata(id, None) => {
+                self.hold(&id, Holding::default());
+                self.members.remove(&id);
             }
             Entry::Metadata(id, Some(metadata)) => self.members.entry(id).or_default().set_metadata(*metadata),
             Entry::Target(id, Some(value)) => {

@@ -171,10 +171,9 @@ impl ShareGroup {
                     .map(|it| (it.topic_id, (it.topic_name, BTreeSet::new())))
                     .collect();
             }
-            // The three tombstones of a member come together.
-            Entry::Metadata(id, None) | Entry::Target(id, None) | Entry::Assignment(id, None) => {
-                _ = self.members.remove(&id)
-            }
+            // A crash can separate a member's tombstones. It then stays until its session expires, which writes all three.
+            Entry::Target(_, None) | Entry::Assignment(_, None) => {}
+            Entry::Metadata(id, None) => _ = self.members.remove(&id),
             Entry::Metadata(id, Some(mut metadata)) => {
                 metadata.subscribed_topic_names = sorted(metadata.subscribed_topic_names);
                 self.members.entry(id).or_default().metadata = metadata;

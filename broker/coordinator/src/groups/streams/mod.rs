@@ -16,7 +16,8 @@
 //!
 //! # What is not guaranteed
 //!
-//! A member that has lost its session can go on running its tasks, and only its commits are rejected. As in Kafka 4.4, there are no
+//! A member that has lost its session can go on running its tasks, and only its commits are rejected. As in Kafka, a member that
+//! reports its tasks without one that it was given is taken at its word, even if it is about to start that task. There are no
 //! warm-up tasks: a task moves before its new member has restored its state.
 
 mod assignor;

@@ -179,10 +179,10 @@ impl StreamsGroup {
             }
             Entry::AssignmentEpoch(value) => self.assignment_epoch = value.unwrap_or_default().assignment_epoch,
             Entry::Topology(value) => self.topology = value.map(|value| Arc::new(Topology::new(value))),
-            // The three tombstones of a member come together.
-            Entry::Metadata(id, None) | Entry::Target(id, None) | Entry::Holding(id, None) => {
-                _ = self.members.remove(&id)
-            }
+            // A crash can separate a member's tombstones. It then stays until its session expires, which writes all three.
+            Entry::Holding(id, None) => _ = self.members.entry(id).and_modify(|it| it.holding = Holding::default()),
+            Entry::Target(id, None) => _ = self.members.entry(id).and_modify(|it| it.target.clear()),
+            Entry::Metadata(id, None) => _ = self.members.remove(&id),
             Entry::Metadata(id, Some(mut metadata)) => {
                 metadata.client_tags.sort_by(|a, b| a.key.cmp(&b.key));
                 self.members.entry(id).or_default().metadata = metadata;

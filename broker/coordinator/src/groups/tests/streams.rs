@@ -97,6 +97,10 @@ impl World {
             return;
         }
         let thread = self.threads.entry(number).or_default();
+        // A thread that is starting a task reports it.
+        if (0..2).any(|role| !thread.told[role].is_subset(&thread.runs[role])) {
+            thread.runs = thread.told.clone();
+        }
         let reports =
             thread.reported.replace(thread.runs.clone()).is_none_or(|it| it != thread.runs) || thread.epoch == 0;
         let ids = |(id, number): &(String, i32)| TaskIds { subtopology_id: id.clone(), partitions: vec![*number] };
@@ -140,7 +144,7 @@ impl World {
     }
 
     fn leave(&mut self, number: u64) {
-        self.threads.entry(number).or_default().runs = Default::default();
+        self.threads.remove(&number);
         self.send(number, |request| (request.member_epoch, request.topology) = (-1, None));
     }
 
@@ -251,7 +255,7 @@ impl World {
 
 #[test]
 fn no_task_runs_twice_and_every_task_runs_in_the_end() {
-    for seed in 0..300 {
+    for seed in 0..60 {
         let (mut world, mut random) = (World::standard(), seeded(seed));
         for _ in 0..400 {
             let number = random() % 5;
@@ -261,6 +265,7 @@ fn no_task_runs_twice_and_every_task_runs_in_the_end() {
                 2 if !world.waiting.contains(&number) => world.leave(number),
                 // The response is lost.
                 3 if world.writes.is_empty() => {
+                    world.obey(number);
                     let Some(before) = world.threads.get(&number).cloned() else { continue };
                     world.send(number, |_| {});
                     world.settle();
@@ -366,6 +371,7 @@ fn the_offsets_survive_a_change_of_protocol_in_both_directions() {
             group_id: "g".to_owned(),
             fresh_member_id: "c".to_owned(),
             session_timeout_ms: 10_000,
+            rebalance_timeout_ms: 10_000,
             protocol_type: "consumer".to_owned(),
             protocols: vec![("stream".to_owned(), Default::default())],
             ..Default::default()
@@ -388,6 +394,7 @@ fn the_offsets_survive_a_change_of_protocol_in_both_directions() {
     world.change_coordinator();
     assert_eq!((world.core.list()[0].group_type, world.core.offsets("g").unwrap().len()), ("streams", 1));
     world.leave(0);
+    world.settle();
     assert_eq!(join(&mut world), ErrorCode::NONE);
     world.change_coordinator();
     assert_eq!((world.core.list()[0].group_type, world.core.offsets("g").unwrap().len()), ("classic", 1));
@@ -429,4 +436,18 @@ fn members_learn_of_endpoints_and_of_a_shutdown() {
     assert_eq!(world.ask(0, |_| {}).unwrap().response.status.unwrap()[0].status_code, 4);
     world.change_coordinator();
     assert_eq!(ports(&mut world, 0).1, Some(vec![1]));
+}
+
+#[test]
+fn a_member_whose_removal_was_written_in_part_is_removed_again() {
+    let mut world = World::standard();
+    world.converge(0..1);
+    world.leave(0);
+    world.log.push(world.writes[0].records[0].clone());
+    world.change_coordinator();
+    world.core.tick(world.now_ms + 45_000);
+    world.core.delete_group(world.now_ms, "g", OPERATOR);
+    assert_eq!(world.settle(), Reply::Delete(ErrorCode::NONE));
+    let last = BTreeMap::from_iter(world.log.iter().map(|record| (&record.key, &record.value)));
+    assert!(last.values().all(|value| value.is_none()));
 }

@@ -21,6 +21,7 @@ fn no_job_is_skipped_or_accepted_twice_when_brokers_fail() {
     let site = TestSite::new("share_groups").unwrap();
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
+        .with("leader.imbalance.check.interval.seconds", 3)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.num.partitions", 3)
         .with("share.coordinator.snapshot.update.records.per.snapshot", 20)

@@ -20,6 +20,7 @@ fn an_application_changes_its_protocol_and_counts_exactly_once_when_its_coordina
     let site = TestSite::new("streams_groups").unwrap();
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
+        .with("leader.imbalance.check.interval.seconds", 3)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.num.partitions", 3);
     let mut nodes = Kedge::start_all(&site, combined_configs(&site, &properties));

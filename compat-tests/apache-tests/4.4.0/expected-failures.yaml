@@ -31,6 +31,9 @@
     - PlaintextConsumerAssignorsTest.scala:260
     - ProduceRequestTest.java:454
     - ReassignPartitionsCommandTest.java:497
+    - StreamsGroupHeartbeatRequestTest.scala:390
+    - StreamsGroupHeartbeatRequestTest.scala:518
+    - StreamsGroupHeartbeatRequestTest.scala:962
     - TestUtils.java:602
   tests:
     - BootstrapControllersIntegrationTest#testPutBrokersInBootstrapControllersConfig
@@ -49,6 +52,9 @@
     - ProduceRequestTest#testProduceWithTimestampTooNew
     - ProduceRequestTest#testProduceWithTimestampTooOld
     - ReassignPartitionsCommandTest#testDisallowReplicationFactorChange
+    - StreamsGroupHeartbeatRequestTest#testAlterStreamsAssignorNameGroupConfig
+    - StreamsGroupHeartbeatRequestTest#testEmptyStreamsGroupId
+    - StreamsGroupHeartbeatRequestTest#testInvalidMemberEpoch
 
 - kind: difference
   reason: A regular expression is resolved within the heartbeat that brings it, and not in the background.
@@ -75,11 +81,15 @@
   reason: A broker that has not seen __consumer_offsets yet answers COORDINATOR_LOAD_IN_PROGRESS.
   fails_with:
     "errorCode=14":
+      - StreamsGroupHeartbeatRequestTest#testStreamsGroupHeartbeatIsInaccessibleWhenOffsetTopicNotExist
       - OffsetFetchRequestTest#testGroupErrors
 
 - kind: difference
   reason: A broker also offers the Fetch versions that Kafka 4 has removed, and a controller only those with topic IDs.
   fails_with:
+    "unexpected min version for API key 1.":
+      - SaslApiVersionsRequestTest#testApiVersionsRequestBeforeSaslHandshakeRequest
+      - SaslApiVersionsRequestTest#testApiVersionsRequestWithUnsupportedVersion
     "Fetch(1): 4 to 18":
       - BrokerApiVersionsCommandTest#testBrokerApiVersionsCommandOutput
       - ClusterToolTest#testApiVersionsCommandOutputUsingBrokerServer
@@ -126,6 +136,8 @@
 - kind: difference
   reason: kraft.version 1 is accepted only alone in its request.
   fails_with:
+    "FeatureCommandTest.java:390":
+      - FeatureCommandTest#testDowngradeWithReleaseVersion
     "Could not upgrade metadata.version to 18":
       - FeatureCommandTest#testUpgradeWithReleaseVersion
 
@@ -135,9 +147,27 @@
     "expected: <> but was: <consumer>":
       - ConsoleConsumerTest#testGroupMetadataMessageFormatter
 
+- kind: difference
+  reason: A node lists only the APIs that it serves at the cluster's feature levels.
+  fails_with:
+    "API keys in ApiVersionsResponse must match":
+      - ApiVersionsRequestTest#testApiVersionsRequestValidationV0ThroughControllerListener
+      - ApiVersionsRequestTest#testApiVersionsRequestValidationV0
+
+- kind: difference
+  reason: A member of a streams group gets its assignment again if it reports other tasks, because it may have missed a response.
+  fails_with:
+    "At least one member should have standby tasks":
+      - StreamsGroupHeartbeatRequestTest#testDynamicGroupConfig
+
 - kind: limit
   reason: Kedge supports metadata.version 17 to 33.
   fails_with:
+    "expected: <34> but was: <33>":
+      - ApiVersionsRequestTest#testApiVersionsRequestIncludesUnreleasedApis
+      - ApiVersionsRequestTest#testApiVersionsRequestMetadataClusterCheckPass
+      - ApiVersionsRequestTest#testApiVersionsRequestThroughControllerListener
+      - ApiVersionsRequestTest#testApiVersionsRequest
     "but Kedge supports only 17":
       - AlterUserScramCredentialsRequestTest#testMetadataVersionTooLow
       - BrokerRegistrationRequestTest#shouldRegisterWhenSupportedRangeAndNotMigrating
@@ -166,6 +196,9 @@
 - kind: limit
   reason: Kedge cannot load Java plugins.
   fails_with:
+    "custom":
+      - StreamsGroupHeartbeatRequestTest#testAlterStreamsAssignorNameGroupConfigWithCustomAssignor
+      - StreamsGroupHeartbeatRequestTest#testDescribeStreamsAssignorNameGroupConfigFallsBackToAssignorName
     "Kedge cannot load":
       - ConsumerGroupCommandAuthorizationTest#testDescribeGroupCliWithGroupDescribe
       - KRaftClusterTest#testAuthorizerFailureFoundInControllerStartup
@@ -186,6 +219,8 @@
 - kind: limit
   reason: Kedge ignores group.coordinator.rebalance.protocols.
   fails_with:
+    "Could not heartbeat successfully":
+      - StreamsGroupHeartbeatRequestTest#testStreamsGroupHeartbeatIsInaccessibleWhenDisabledByStaticGroupCoordinatorProtocolConfig
     "errorCode=35":
       - ConsumerGroupHeartbeatRequestTest#testConsumerGroupHeartbeatIsInaccessibleWhenDisabledByStaticConfig
 

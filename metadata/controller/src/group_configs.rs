@@ -76,6 +76,9 @@ pub(crate) fn validate<'a>(settings: &GroupConfigSettings, value: &dyn Fn(&str) 
     if BTreeSet::from_iter(&tags).len() < tags.len() {
         return invalid(format!("{RACK_AWARE_TAGS} must not contain duplicate tag keys."));
     }
+    if tags.len() > 1 && tags.contains(&"") {
+        return invalid(format!("The values of {RACK_AWARE_TAGS} must not be empty."));
+    }
     for (key, text) in OTHERS.iter().filter_map(|key| Some((key, value(key.name)?.trim()))) {
         kedge_config_schema::validate(key.name, key, text).or_else(|error| invalid(error.to_string()))?;
         if key.name == OFFSET_RESET && OffsetReset::parse(text).is_none() {

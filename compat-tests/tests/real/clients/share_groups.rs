@@ -9,7 +9,7 @@ use kedge_harness::{
     load::client_source,
     secured::{Credentials, STANDARD_AUTHORIZER},
     tools::{produce_lines, run_tool},
-    topics::{all_in_sync, create_in_sync, wait_for_preferred_leaders},
+    topics::{all_in_sync, create_in_sync},
     wait_for, wire,
     work_queue::WorkQueue,
 };
@@ -21,7 +21,8 @@ fn no_job_is_skipped_or_accepted_twice_when_brokers_fail() {
     let site = TestSite::new("share_groups").unwrap();
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
-        .with("leader.imbalance.check.interval.seconds", 3)
+        // Both tools name the coordinator, so it must not move between them.
+        .with("auto.leader.rebalance.enable", false)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.num.partitions", 3)
         .with("share.coordinator.snapshot.update.records.per.snapshot", 20)
@@ -43,8 +44,6 @@ fn no_job_is_skipped_or_accepted_twice_when_brokers_fail() {
     queue.verify();
     queue.verify_dead_letters();
 
-    // Both tools name the coordinator, which moves once more when its preferred replica is elected.
-    wait_for_preferred_leaders(&bootstrap, "__consumer_offsets", SOON);
     let ours = |line: &str| run_tool(&site, &bootstrap, &format!("groups --share {line}"));
     let theirs = |line: &str| {
         let tool = JavaTool::new(&site, "org.apache.kafka.tools.consumer.group.ShareGroupCommand");

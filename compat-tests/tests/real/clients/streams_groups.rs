@@ -1,10 +1,10 @@
 //! Streams groups with Kafka Streams and the tools of Apache Kafka 4.4.
 
 use kedge_harness::{
-    Kedge, SOON, bootstrap_of, combined_configs,
+    Kedge, bootstrap_of, combined_configs,
     tally::Tally,
     tools::{run_tool, try_tool},
-    topics::{all_in_sync, wait_for_preferred_leaders},
+    topics::all_in_sync,
     wait_for,
 };
 use kedge_real_parts::{ClassPath, JavaTool, Properties, TestSite};
@@ -20,7 +20,8 @@ fn an_application_changes_its_protocol_and_counts_exactly_once_when_its_coordina
     let site = TestSite::new("streams_groups").unwrap();
     let properties = Properties::new()
         .with("min.insync.replicas", 2)
-        .with("leader.imbalance.check.interval.seconds", 3)
+        // A member does not repeat its request to leave if its coordinator has just moved.
+        .with("auto.leader.rebalance.enable", false)
         .with("transaction.state.log.replication.factor", 3)
         .with("transaction.state.log.num.partitions", 3);
     let mut nodes = Kedge::start_all(&site, combined_configs(&site, &properties));
@@ -38,7 +39,6 @@ fn an_application_changes_its_protocol_and_counts_exactly_once_when_its_coordina
     tally.go_on();
     coordinator.restart();
     all_in_sync(&bootstrap);
-    wait_for_preferred_leaders(&bootstrap, "__consumer_offsets", SOON);
     wait_for("a stable group", || ours("--list --state stable").contains("tally"));
     let line = "--group tally --describe --members --verbose";
     let tool =

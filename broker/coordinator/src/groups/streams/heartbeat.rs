@@ -98,14 +98,19 @@ impl StreamsGroup {
     }
 
     /// The member for which a heartbeat speaks, unless it joins.
-    fn identify(&self, beat: &StreamsBeat<'_>) -> Result<&StreamsMember, ErrorCode> {
+    fn identify(&self, beat: &StreamsBeat<'_>) -> Result<&StreamsMember, Refusal> {
         let (member_id, instance_id) = (&beat.request.member_id, beat.request.instance_id.as_deref());
         match self.members.get(member_id) {
             Some(member) if instance_id.is_none() || member.metadata.instance_id.as_deref() == instance_id => {
                 Ok(member)
             }
-            _ if instance_id.and_then(|it| self.static_member(it)).is_some() => Err(ErrorCode::FENCED_INSTANCE_ID),
-            _ => Err(ErrorCode::UNKNOWN_MEMBER_ID),
+            _ if instance_id.and_then(|it| self.static_member(it)).is_some() => {
+                Err(ErrorCode::FENCED_INSTANCE_ID.into())
+            }
+            _ => {
+                let why = format!("Member {member_id:.255} is not a member of group {:.255}.", self.group_id);
+                Err(Refusal(ErrorCode::UNKNOWN_MEMBER_ID, Some(why)))
+            }
         }
     }
 

@@ -326,6 +326,11 @@ fn tasks_stay_with_their_state() {
     assert_eq!(world.converge(0..4), (vec![2, 2, 2, 2], 4));
     assert!((0..2).all(|number| world.threads[&number].runs[0].is_subset(&before[&number].runs[0])));
 
+    let mut without_standbys = settings().consumer;
+    without_standbys.streams.num_standby_replicas = 0;
+    world.core.set_consumer_settings(without_standbys, Default::default());
+    assert_eq!(world.converge(0..4), (vec![2, 2, 2, 2], 0));
+
     // A process that restarts has new member IDs, and reports what it finds on its disk.
     let mut world = World::standard();
     let mut delayed = settings().consumer;

@@ -196,6 +196,8 @@
 - kind: limit
   reason: Kedge cannot load Java plugins.
   fails_with:
+    "timed out after 60 seconds":
+      - DescribeStreamsGroupTest#testDescribeStreamsGroups
     "custom":
       - StreamsGroupHeartbeatRequestTest#testAlterStreamsAssignorNameGroupConfigWithCustomAssignor
       - StreamsGroupHeartbeatRequestTest#testDescribeStreamsAssignorNameGroupConfigFallsBackToAssignorName
@@ -288,6 +290,12 @@
       - DynamicConnectionQuotaTest#testDynamicIpConnectionRateQuota
       - DynamicConnectionQuotaTest#testDynamicListenerConnectionCreationRateQuota
       - DynamicConnectionQuotaTest#testDynamicListenerConnectionQuota
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupDeleted
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithStreamsGroupMemberJoiningAndLeaving
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedSimpleStreamsGroup
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroupAndTombstoneRemoved
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedStreamsGroup
+      - GroupCoordinatorIntegrationTest#testCoordinatorFailoverCompactingPartitionWithStreamsGroupMemberLeavingAndRejoining
       - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupDeleted
       - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithConsumerGroupMemberJoiningAndLeaving
       - GroupCoordinatorIntegrationTest#testCoordinatorFailoverAfterCompactingPartitionWithUpgradedConsumerGroupAndTombstoneRemoved

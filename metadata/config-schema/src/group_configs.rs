@@ -31,6 +31,9 @@ pub const RACK_AWARE_TAGS: &str = "streams.rack.aware.assignment.tags";
 /// The only number that can exceed an `int`.
 pub const RECOVERY_LAG: &str = "streams.acceptable.recovery.lag";
 
+/// The configs that Kafka 4.4 describes only for a group that has them, because they are for warm-up tasks, which it does not assign yet.
+pub const UNLISTED: [&str; 3] = [RECOVERY_LAG, "streams.num.warmup.replicas", "streams.task.offset.interval.ms"];
+
 const MAX_INT: i64 = i32::MAX as i64;
 
 /// The group configs that are numbers, each with its default and its range on a broker that has default settings.

@@ -206,6 +206,7 @@ fn describe(
             group_configs::check_resource(image, name).map_err(refusal)?;
             let stored = image.configs.get(ConfigResourceType::Group, name);
             let has_effect = |key: &str| match key.split('.').next() {
+                _ if config_schema::group_configs::UNLISTED.contains(&key) => false,
                 Some("consumer") => true,
                 Some("streams") => image.features.has_streams_groups(),
                 _ => image.features.has_share_groups(),

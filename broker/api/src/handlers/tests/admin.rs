@@ -56,7 +56,7 @@ async fn a_group_config_is_set_and_described_with_its_source() {
     let configs =
         described.results[0].configs.iter().map(|it| (it.name.as_str(), it.value.as_deref(), it.config_source));
     let configs = Vec::from_iter(configs);
-    assert!(configs.contains(&("share.auto.offset.reset", Some("latest"), 5)) && configs.len() == 24, "{configs:?}");
+    assert!(configs.contains(&("share.auto.offset.reset", Some("latest"), 5)) && configs.len() == 21, "{configs:?}");
     assert_eq!(
         configs[..3],
         [

@@ -65,7 +65,7 @@ pub(crate) struct Member {
 impl Member {
     /// Opens one session after the other, for ever. It stays with a leader until that fails, as a client does that misses metadata.
     pub(crate) async fn work(mut self) {
-        for count in 0.. {
+        for count in 0..usize::MAX {
             if let Some(leader) = self.client.leader(self.place).await {
                 self.run_session((self.number, count), leader, None).await;
             }

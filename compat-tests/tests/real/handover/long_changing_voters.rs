@@ -161,7 +161,8 @@ fn apache_kafka_continues_a_dynamic_quorum_and_removed_voters_do_not_block_its_u
     apache_features(&site, &broker.bootstrap(), &["upgrade", "--release-version", "4.4"]);
     apache.stop().unwrap();
 
-    let _controller = Kedge::start_formatted(&site, quorum.configs[&3003].clone());
+    let mut controller = Kedge::spawn_formatted(&site, quorum.configs[&3003].clone());
+    controller.wait_until_started();
     create_on_brokers(&kedge_broker.bootstrap(), "under-kedge", &[1, 2], &[]);
     watched.assert_nothing_is_lost(&broker.bootstrap());
     kedge_broker.stop();

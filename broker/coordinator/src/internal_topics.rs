@@ -37,13 +37,13 @@ pub fn creatable(config: &KafkaConfig, topic_name: &str) -> CreatableTopic {
             // A small cluster whose file was written before share groups existed could otherwise never create the topic.
             let unset = config.offsets_topic_replication_factor.min(3);
             let replication_factor = config.share_coordinator_state_topic_replication_factor.unwrap_or(unset);
+            // Unless the operator asks for it, share groups must not stop with the first broker that is down.
+            let is_asked = config.static_configs.contains_key("share.coordinator.state.topic.min.isr");
+            let min_isr_max = (replication_factor - i16::from(!is_asked)).max(1);
             let configs = vec![
                 set("cleanup.policy", "delete"),
                 set("compression.type", "producer"),
-                set(
-                    "min.insync.replicas",
-                    &config.share_coordinator_state_topic_min_isr.min(replication_factor).to_string(),
-                ),
+                set("min.insync.replicas", &config.share_coordinator_state_topic_min_isr.min(min_isr_max).to_string()),
                 // Only the coordinator knows which records can be deleted.
                 set("retention.bytes", "-1"),
                 set("retention.ms", "-1"),
@@ -126,6 +126,8 @@ mod tests {
             )
         };
         assert_eq!(shown(&config, SHARE_STATE_TOPIC), (50, 1, configs(1)));
+        config.offsets_topic_replication_factor = 2;
+        assert_eq!(shown(&config, SHARE_STATE_TOPIC), (50, 2, configs(1)));
         config.offsets_topic_replication_factor = 5;
         assert_eq!(shown(&config, SHARE_STATE_TOPIC), (50, 3, configs(2)));
     }

@@ -242,6 +242,5 @@ fn is_final(error: ErrorCode) -> bool {
             | ErrorCode::INVALID_TOPIC_EXCEPTION
             | ErrorCode::MESSAGE_TOO_LARGE
             | ErrorCode::RECORD_LIST_TOO_LARGE
-            | ErrorCode::TOPIC_AUTHORIZATION_FAILED
     )
 }

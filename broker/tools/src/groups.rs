@@ -76,10 +76,10 @@ pub struct GroupsArgs {
     /// Deletes a group's committed offsets for the given topics. No member may be subscribed to those topics.
     #[arg(long)]
     delete_offsets: bool,
-    /// Consumer group to act on. Can be repeated.
+    /// Group to act on. Can be repeated.
     #[arg(long, value_name = "GROUP", allow_hyphen_values = true)]
     group: Vec<String>,
-    /// Acts on all consumer groups.
+    /// Acts on all groups of the kind.
     #[arg(long)]
     all_groups: bool,
     /// Topic whose offsets are reset or deleted. Use TOPIC:0,1 to select partitions. Can be repeated.
@@ -419,6 +419,14 @@ async fn described(client: &mut AdminClient, group: &str) -> Result<DescribedGro
     let answer = client.call(Target::CoordinatorOf(group), ANY_VERSION, make, is_stale).await?;
     let described = answer.groups.into_iter().next().ok_or_else(|| ToolError::new("the response contains no group"))?;
     match ErrorCode(described.error_code) {
+        ErrorCode::GROUP_ID_NOT_FOUND
+            if described.error_message.as_ref().is_some_and(|it| it.ends_with("a classic group.")) =>
+        {
+            eprintln!(
+                "Group '{group}' is of another kind. If it is a share group or a streams group, add --share or --streams."
+            );
+            Ok(described)
+        }
         ErrorCode::NONE | ErrorCode::GROUP_ID_NOT_FOUND => Ok(described),
         code => Err(refusal(code.0, None)),
     }

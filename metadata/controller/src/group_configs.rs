@@ -49,7 +49,8 @@ pub(crate) fn check_enabled(image: &Image) -> ApiResult<()> {
     if image.features.has_group_version() && !zookeeper_limits::apply_to(image) {
         return Ok(());
     }
-    let message = "group configs need group.version=1, which is available on KRaft once any migration is finalized";
+    let message = "group configs need group.version=1, which is available on KRaft once any migration is finalized. \
+        Enable it with: kedge features upgrade --feature group.version=1";
     Err(ApiError::new(ErrorCode::INVALID_REQUEST, message))
 }
 

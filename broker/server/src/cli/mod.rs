@@ -123,7 +123,7 @@ enum Command {
     /// Deletes the records of partitions that are before a given offset.
     #[command(after_help = examples::DELETE_RECORDS)]
     DeleteRecords(DeleteRecordsArgs),
-    /// Describes and changes the feature levels of a KRaft cluster: metadata.version, group.version and kraft.version.
+    /// Describes and changes the feature levels of a KRaft cluster, such as metadata.version and kraft.version.
     #[command(after_help = examples::FEATURES)]
     Features(FeaturesArgs),
     /// Shows the API versions that each broker supports. Fails if no broker responds.

@@ -34,6 +34,13 @@ fn the_newest_apache_kafka_as_broker_and_controller() {
 
 #[cfg(feature = "long")]
 #[test]
+fn a_cluster_that_apache_kafka_has_created() {
+    use kedge_harness::matrix::axes::{TAKE_TOUR, tours};
+    still_passes(tours(0).iter().find(|tour| tour.name == TAKE_TOUR).unwrap());
+}
+
+#[cfg(feature = "long")]
+#[test]
 fn an_old_server_and_an_old_peer() {
     let tours = kedge_harness::matrix::axes::tours(0);
     tours.iter().filter(|tour| ["zookeeper-3.4.14", "kafka-2.0.0"].contains(&&*tour.name)).for_each(still_passes);

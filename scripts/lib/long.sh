@@ -25,7 +25,7 @@ long_parts() {
 # long_filter GROUP: prints the nextest filter of a group of real-process tests. `real` takes whatever the others leave.
 long_filter() {
     local chaos='test(/::chaos::|::long_chaos::\w+::/)' apache='test(clients::apache_tests::all_classes::)' zookeeper='test(real_ensemble::)'
-    local faults='test(/^\w+::(power_loss|lost_replica|link_failures|combined|kill_matrix|long_(apache_in_dual|changing_voters|deleted_topics|disk_faults|lost_replica|network_faults|repair_with_apache|undo))::|::long_chaos::\w+$/)'
+    local faults='test(/^\w+::(power_loss|lost_replica|link_failures|combined|kill_matrix|long_(apache_in_dual|changing_voters|deleted_topics|disk_faults|groups|lost_replica|network_faults|repair_with_apache|undo))::|::long_chaos::\w+$/)'
     local versions='test(/^\w+::(apache_4|apache_brokers|ladder|legacy_tools|n_minus_one|plan|rolling|long_(converted_files|kafka_4_levels|offline|old_java_clients|status|streams|tiered_storage|zookeeper_versions))::/)'
     local scale='test(/^\w+::long_(large_migration|rehearsal)::/)' route=${1#chaos-}
     local hosts='test(::long_systemd::)' kubernetes='test(::long_kubernetes::)'

@@ -181,7 +181,7 @@ pub fn run(args: &GroupsArgs, out: &mut impl Write) -> Result<(), ToolError> {
             Action::Delete => delete(args, &mut client).await,
             Action::Reset(goal) => reset::run(args, goal, &mut client).await,
             Action::DeleteOffsets(topics) if args.share => share::delete_offsets(args, topics, &mut client).await,
-            Action::DeleteOffsets(_) if args.streams && args.all_topics => {
+            Action::DeleteOffsets(_) if args.streams && args.topic.is_empty() => {
                 let group = streams::existing(&mut client, &args.group[0]).await?;
                 let partitions = streams::input_offsets(&mut client, &group).await?.into_keys();
                 let topics = partitions.map(|(topic, number)| (topic, Some(vec![number])));
@@ -231,6 +231,13 @@ impl GroupsArgs {
         ]);
         if let Some(text) = conflict {
             return Err(usage(TOOL, text));
+        }
+        // Each of these would make a deletion seem smaller than it is.
+        if self.streams && !self.reset_offsets && (self.dry_run || self.execute || (self.delete && self.all_topics)) {
+            return Err(usage(
+                TOOL,
+                "--dry-run and --execute need --reset-offsets, and --delete deletes all offsets of a group",
+            ));
         }
         if self.delete_offsets && (!group.1 || (self.topic.is_empty() && !(self.streams && self.all_topics))) {
             return Err(usage(TOOL, "Option [delete-offsets] takes the following options: [group], [all-groups]"));

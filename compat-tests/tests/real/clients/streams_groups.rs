@@ -52,6 +52,7 @@ fn an_application_changes_its_protocol_and_counts_exactly_once_when_its_coordina
     tally.verify();
 
     assert!(ours("--group tally --describe --topology").contains("Changelog topics: tally-counts-changelog"));
+    assert!(refusal("--group tally --delete --dry-run").contains("need --reset-offsets"));
     let reset = "--group tally --reset-offsets --all-input-topics --to-earliest --execute";
     assert!(refusal(&format!("{reset} --delete-internal-topic votes")).contains("not an internal topic"));
     assert!(!ours(&format!("{reset} --delete-internal-topic tally-counts-changelog")).contains("repartition"));

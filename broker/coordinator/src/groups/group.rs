@@ -279,7 +279,7 @@ impl Group {
     }
 
     /// Its type, as ListGroups shows it.
-    pub fn group_type(&self) -> &'static str {
+    pub(super) fn group_type(&self) -> &'static str {
         match (&self.consumer, &self.share, &self.streams) {
             (Some(_), ..) => CONSUMER_PROTOCOL_TYPE,
             (_, Some(_), _) => SHARE_TYPE,
@@ -329,6 +329,13 @@ impl Group {
     pub(super) fn transition(&mut self, state: GroupState, wall_ms: i64) {
         self.state = state;
         self.state_timestamp_ms = wall_ms;
+    }
+
+    /// The same, unless it is in that state already.
+    pub(super) fn enter(&mut self, state: GroupState, wall_ms: i64) {
+        if state != self.state {
+            self.transition(state, wall_ms);
+        }
     }
 
     /// The earliest moment at which something is due.

@@ -24,8 +24,8 @@ impl Group {
         let is_downgraded = is_classic && turn.settings.consumer.may_downgrade && !records.is_empty();
         if is_downgraded {
             records.extend(self.downgrade(turn));
-        } else if state != self.state {
-            self.transition(state, turn.wall_ms);
+        } else {
+            self.enter(state, turn.wall_ms);
         }
         match &mut self.consumer {
             Some(group) => group.journal.write(&self.group_id, records, sequel, turn),

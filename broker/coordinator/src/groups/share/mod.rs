@@ -188,11 +188,8 @@ impl Group {
             group.abandon(work, turn);
         }
         group.journal.write(&self.group_id, records, sequel, turn);
-        if let state = group.state()
-            && state != self.state
-        {
-            self.transition(state, turn.wall_ms);
-        }
+        let state = group.state();
+        self.enter(state, turn.wall_ms);
     }
 
     /// The group is a share group from now on.

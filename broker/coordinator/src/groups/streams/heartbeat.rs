@@ -135,7 +135,7 @@ impl StreamsGroup {
         } else {
             let holding = &self.identify(beat)?.holding;
             // The response that gave it the present epoch may have been lost. It then still has the tasks whose role has changed since.
-            let is_assigned = |(_, task): &(Role, _)| ROLES.into_iter().any(|role| holding.has_as(role, task));
+            let is_assigned = |(_, task): &(Role, _)| holding.has(task);
             let asks_again =
                 epoch == holding.previous_epoch && owned.as_ref().is_some_and(|it| it.iter().all(is_assigned));
             if epoch != holding.epoch && !asks_again {

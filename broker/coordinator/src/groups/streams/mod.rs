@@ -319,11 +319,8 @@ impl Group {
         let group = self.streams.as_deref_mut().expect("the caller has looked");
         let (records, sequel) = group.run(turn, event);
         group.journal.write(&self.group_id, records, sequel, turn);
-        if let state = group.state()
-            && state != self.state
-        {
-            self.transition(state, turn.wall_ms);
-        }
+        let state = group.state();
+        self.enter(state, turn.wall_ms);
     }
 
     /// The group is a streams group from now on.

@@ -47,6 +47,10 @@ pub(super) fn gathered<'a, T: 'a>(lists: [&'a [T]; 3], parts: impl Fn(&'a T) -> 
     tasks
 }
 
+fn has_in_any_role(tasks: &Tasks, task: &Task) -> bool {
+    ROLES.into_iter().any(|role| tasks.contains(&(role, task.clone())))
+}
+
 /// How far a member has come towards its target, with the numbers that records have.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Progress {
@@ -85,7 +89,12 @@ impl Holding {
         Holding { epoch, assigned: self.assigned.clone(), active_since, ..Default::default() }
     }
 
-    pub(super) fn has_as(&self, role: Role, task: &Task) -> bool {
+    /// Whether it is assigned a task in any role.
+    pub(super) fn has(&self, task: &Task) -> bool {
+        has_in_any_role(&self.assigned, task)
+    }
+
+    fn has_as(&self, role: Role, task: &Task) -> bool {
         self.assigned.contains(&(role, task.clone()))
     }
 }
@@ -131,14 +140,13 @@ impl StreamsGroup {
         if before.is_at(self.assignment_epoch) || (was_revoking && owns_any(&before.revoking)) {
             return;
         }
-        let is_wanted = |task: &Task| ROLES.into_iter().any(|role| target.contains(&(role, task.clone())));
         let (lost, mut assigned): (Tasks, Tasks) = before.assigned.iter().cloned().partition(|held| match held {
             (Role::Active, _) => !target.contains(held),
-            (_, task) => !is_wanted(task),
+            (_, task) => !has_in_any_role(target, task),
         });
         let must_revoke = owns_any(&lost);
         for wanted @ (role, task) in target.difference(&before.assigned) {
-            let is_new_role = *role != Role::Active && ROLES.into_iter().any(|role| before.has_as(role, task));
+            let is_new_role = *role != Role::Active && before.has(task);
             if (is_new_role || !must_revoke) && self.is_free(member_id, wanted) {
                 ROLES.into_iter().for_each(|role| _ = assigned.remove(&(role, task.clone())));
                 assigned.insert(wanted.clone());
